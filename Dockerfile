@@ -6,17 +6,19 @@ FROM debian:trixie-slim
 ENV OUTLAST_POSTGRESQL=17
 
 # Labs create their own databases and keys, so the image holds none.
+# Pgpool-II comes from Debian 12, because the watchdog of Debian 13's 4.6.1 receives no heartbeats.
 RUN mkdir -p /etc/postgresql-common/createcluster.d \
  && echo 'create_main_cluster = false' > /etc/postgresql-common/createcluster.d/outlast.conf \
+ && echo 'deb http://deb.debian.org/debian bookworm main' > /etc/apt/sources.list.d/bookworm.list \
  && apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends \
       postgresql-$OUTLAST_POSTGRESQL postgresql-$OUTLAST_POSTGRESQL-pgvector \
       postgresql-$OUTLAST_POSTGRESQL-auto-failover pg-auto-failover-cli postgresql-$OUTLAST_POSTGRESQL-repmgr repmgr \
-      pgpool2 haproxy pgbouncer keepalived vip-manager2 pgbackrest etcd-server etcd-client \
+      pgpool2/bookworm haproxy pgbouncer keepalived vip-manager2 pgbackrest etcd-server etcd-client \
       prometheus prometheus-alertmanager prometheus-postgres-exporter \
       ca-certificates curl git iproute2 iputils-arping iputils-ping jq nftables openssh-client openssh-server \
       patch procps psmisc python3-venv rsync tini \
- && rm -rf /var/lib/apt/lists/* /etc/ssh/ssh_host_* /etc/ssl/private/*
+ && rm -rf /etc/apt/sources.list.d/bookworm.list /var/lib/apt/lists/* /etc/ssh/ssh_host_* /etc/ssl/private/*
 
 # The dependencies have a layer of their own, so that a change to Outlast does not download them again.
 ENV PATH=/usr/local/bin:/opt/outlast/bin:/usr/local/sbin:/usr/sbin:/usr/bin PIP_NO_CACHE_DIR=1

@@ -158,6 +158,14 @@ def test_a_mounted_directory_of_roots_is_assessed_as_written(clone, tmp_path):
     assert list(files.glob(".outlast/runs/*-assess-*"))
 
 
+@pytest.mark.parametrize("name", ["pgpool-ssh", "repmgr-ssh"])
+def test_the_other_managers_fail_over_with_their_scripts_and_ssh(clone, name):
+    mount = f"{clone}/tests/support/stacks/{name}:/work"
+    drill = "drill primary-power-off --system . --set version=17 --json"
+    done = run(clone, f"docker compose run --rm -v {mount} outlast {drill}")
+    assert {check["name"]: check["verdict"] for check in done.json["checks"]}["outage"] == "pass", done.out
+
+
 def test_an_application_is_added_as_the_manual_shows(clone):
     project = shutil.copytree(clone / "examples/shop", clone.parent / "shop")
     for file in examples(INSTALL):

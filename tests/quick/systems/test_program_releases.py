@@ -6,9 +6,13 @@ from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
+from checkout import CHECKOUT
 
 from outlast._internal.base.config.loader import load_cluster
 from outlast._internal.base.errors import UnavailableError
+from outlast._internal.places.as_written.reading.reader import read_stack
+from outlast._internal.places.as_written.software.choice import LabPrograms
+from outlast._internal.postgres.builds.install import find
 from outlast._internal.systems.pg_auto_failover import keeper
 from outlast._internal.systems.pgpool import agent_protocol, command, export, releases, settings
 from outlast._internal.systems.pgpool.system import SYSTEM
@@ -39,6 +43,15 @@ def pgpool_build(folder: Path, version: str) -> str:
 def test_pgpool_gets_the_names_of_its_release(tmp_path: Path, version: str, expected: set[str]) -> None:
     spec = load_cluster("pgpool-watchdog", [pgpool_build(tmp_path, version)])
     assert names(settings.pgpool_conf(spec, spec.services[0], watchdog=True)) == expected
+
+
+def test_files_whose_watchdog_would_hear_no_heartbeat_are_refused(monkeypatch) -> None:
+    spec = load_cluster(str(CHECKOUT / "tests/support/stacks/pgpool-ssh"))
+    monkeypatch.setattr(LabPrograms, "_version", lambda *_: "4.6.1")
+    with pytest.raises(UnavailableError, match="no heartbeats"):
+        LabPrograms(
+            spec, read_stack([str(CHECKOUT / "tests/support/stacks/pgpool-ssh")]), find(None)
+        ).by_host()
 
 
 def test_an_export_has_the_names_of_the_pgpool_that_will_read_it(tmp_path: Path) -> None:

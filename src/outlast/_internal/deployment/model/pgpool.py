@@ -42,6 +42,8 @@ DEFAULTS: Final = {
     "failover_when_quorum_exists": "on",
     "failover_require_consensus": "on",
 }
+DEAF_RELEASES: Final = ("4.6.0", "4.6.1", "4.6.2")
+"""The releases that listen for heartbeats only on the loopback interface. Fixed upstream in commit b249a118c."""
 _USUAL_BACKEND_PORT: Final = 5432
 
 

@@ -12,6 +12,7 @@ from typing import Final
 
 from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.base.errors import UnavailableError
+from outlast._internal.deployment.model.pgpool import DEAF_RELEASES
 from outlast._internal.lab.interfaces.builds import program_of
 from outlast._internal.lab.interfaces.programs import self_description
 from outlast._internal.systems.pgpool.section import PGPOOL
@@ -47,11 +48,11 @@ def broken_life_check(spec: ClusterSpec) -> str | None:
     """Return why the watchdog of this Pgpool-II release would never detect a lost peer, or None if it works."""
     if PGPOOL.of(spec).get("wd_lifecheck_method", "heartbeat") != "heartbeat":
         return None
-    release = release_of(spec)
-    if not (4, 6, 0) <= release < (4, 6, 3):  # fixed upstream in commit b249a118c
+    release = ".".join(map(str, release_of(spec)))
+    if release not in DEAF_RELEASES:
         return None
     return (
-        f"Pgpool-II {'.'.join(map(str, release))} listens for heartbeats only on the loopback interface, so its "
+        f"Pgpool-II {release} listens for heartbeats only on the loopback interface, so its "
         "watchdog life check never starts; use 4.6.3 or newer, or add --set pgpool.wd_lifecheck_method=query"
     )
 

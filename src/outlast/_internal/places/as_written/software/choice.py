@@ -18,6 +18,7 @@ from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.base.errors import UnavailableError
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.deployment.hosts import Stack, StackHost
+from outlast._internal.deployment.model.pgpool import DEAF_RELEASES, PgpoolInstance
 from outlast._internal.deployment.releases import is_older, version_key, version_number
 from outlast._internal.deployment.services import SERVERS, HostService, running
 from outlast._internal.deployment.stack.facts import sync_of, uses_raft, version_of
@@ -120,10 +121,23 @@ class LabPrograms:
                 if "patroni" in self.spec.bin:
                     hint = "install it for the build that --bin names"
                 raise UnavailableError(f"Patroni's raft section requires the module pysyncobj; {hint}")
+        self._require_heartbeats()
         return {
             host.name: programs.HostPrograms(self.postgres, self._patroni(host), self._etcd(host))
             for host in self.stack.hosts
         }
+
+    def _require_heartbeats(self) -> None:
+        for service in running(self.stack, "pgpool"):
+            pgpool = PgpoolInstance.as_run(service)
+            uses_heartbeats = (
+                pgpool.is_on("use_watchdog") and pgpool.value("wd_lifecheck_method") == "heartbeat"
+            )
+            if uses_heartbeats and (version := self._version(service)) in DEAF_RELEASES:
+                raise UnavailableError(
+                    f"this machine's Pgpool-II {version} receives no heartbeats, so its watchdog cannot work; "
+                    "install 4.6.3 or newer, or use Outlast's container"
+                )
 
     def prepared(self) -> ClusterSpec:
         """Return the spec, updated with the program versions that the lab runs and its effective synchronous mode.
