@@ -32,7 +32,7 @@ RUN pip install --no-deps . \
  && install tools/container/as-owner tools/container/entrypoint /usr/local/bin \
  && for name in outlast pgbalancer-cluster raftlog pytest; do ln -s as-owner /usr/local/bin/$name; done \
  && useradd --uid 1000 --shell /bin/bash outlast \
- && install -d -m 1777 /home/outlast \
+ && install -d -m 1777 /home/outlast /home/outlast/.cache \
  && install -d -o outlast -g outlast /work
 
 # Labs and caches go with the container. Only the reports are kept, in the mounted directory.

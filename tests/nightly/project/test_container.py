@@ -156,6 +156,8 @@ def test_a_mounted_directory_of_roots_is_assessed_as_written(clone, tmp_path):
     )
     assert done.json["selected_verdict"] == "pass", done.err
     assert list(files.glob(".outlast/runs/*-assess-*"))
+    succeed(files, "git init")
+    assert ".outlast" not in succeed(files, "git status --short")
 
 
 @pytest.mark.parametrize("name", ["pgpool-ssh", "repmgr-ssh"])

@@ -1,8 +1,10 @@
 """What changes when Outlast itself runs in a container. tests/nightly/project/test_container.py uses a real one."""
 
 import pytest
+from assessments import failing_assessment
 from program import outlast_in_process
 
+from outlast._internal.assess.report.with_fix import apply_command
 from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.lab.hosts import ports
 from outlast._internal.lab.hosts.own_container import missing_options
@@ -53,3 +55,8 @@ def test_no_lab_is_left_if_runs_cannot_be_stored(monkeypatch, tmp_path):
     done = outlast_in_process("up", "patroni")
     assert done.code == 64 and "OUTLAST_RUNS" in done.err
     assert list(labs_folder().glob("*/")) == []
+
+
+def test_the_patch_of_a_mounted_directory_has_a_path_that_also_works_outside():
+    assessment = failing_assessment(patch_file="/work/.outlast/runs/one/fix.patch")
+    assert apply_command(assessment).endswith(" .outlast/runs/one/fix.patch")

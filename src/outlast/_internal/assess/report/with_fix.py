@@ -5,6 +5,7 @@ This covers the changed settings, each failure's result after the change, and th
 
 from __future__ import annotations
 
+import re
 import shlex
 from collections.abc import Iterable
 from typing import Final
@@ -102,4 +103,6 @@ def apply_command(assessment: Assessment) -> str:
     """
     if not assessment.patch_file or assessment.in_place:
         return ""
-    return f"git apply --unidiff-zero {shlex.quote(assessment.patch_file)}"
+    # The container stores runs in the mounted directory, which has another path on the user's machine.
+    path = re.sub(r"^/work/(?=\.outlast/)", "", assessment.patch_file)
+    return f"git apply --unidiff-zero {shlex.quote(path)}"

@@ -37,7 +37,7 @@ def check_etcd() -> list[Diagnosis]:
                 "etcd",
                 CheckState.NOTE,
                 f"{number[0]} ({program}) can lose data (etcd issues 13766, 14370); use it only for testing",
-                "apt-get install etcd-server",
+                "to run the etcd of the package etcd-server instead, add --set etcd=machine",
             )
         ]
     return [Diagnosis("etcd", CheckState.OK, f"{number[0]} ({program})")]

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import os
 import shlex
 
 from outlast._internal.lab.hosts import certificates
+from outlast._internal.lab.hosts.ports import CONTAINER_PORTS
 from outlast._internal.lab.interfaces.base import Cluster, ClusterView, HasServers
 from outlast._internal.lab.interfaces.sealed_hosts import entry_ports
 
@@ -36,8 +38,10 @@ def connection_lines(cluster: Cluster, view: ClusterView) -> list[str]:
         "passfile": str(cluster.credentials.passfile),
         **certificates.libpq_parameters(cluster.lab.folder),
     }
-    variables = " ".join(f"PG{name.upper()}={shlex.quote(value)}" for name, value in files.items())
+    if os.environ.get(CONTAINER_PORTS):  # the user connects from outside, where these files do not exist
+        files = {}
+    variables = "".join(f"PG{name.upper()}={shlex.quote(value)} " for name, value in files.items())
     return [
-        f"connect:   {variables} psql '{conninfo}'",
+        f"connect:   {variables}psql '{conninfo}'",
         f"passwords: outlast credentials --lab {cluster.lab.name}",
     ]

@@ -16,6 +16,7 @@ from outlast._internal.places.as_written.software.packages import install_progra
 from outlast._internal.places.as_written.software.programs import (
     locate,
     manager_extension,
+    needs_download,
     postgres_for,
 )
 from outlast._internal.postgres.builds.fetch import fetch
@@ -70,6 +71,8 @@ def require_programs(spec: ClusterSpec, stack: Stack) -> None:
             postgres_for(stack, spec.version)
         except UnavailableError as error:
             hint += f". Also, {error.message}"
+    if f"postgresql {spec.version}" in lacking and any(build.major == spec.version for build in installed()):
+        hint += f". The installed PostgreSQL {spec.version} lacks a library in shared_preload_libraries"
     raise UnavailableError(f"this machine lacks {', '.join(lacking)}; run: {' && '.join(steps)}", hint=hint)
 
 
@@ -83,7 +86,7 @@ def lacking_programs(spec: ClusterSpec, stack: Stack) -> list[str]:
     if extension := manager_extension(stack):
         if not extension.bin_directories():
             lacking.add(extension.name)
-    elif spec.version and all(build.major != spec.version for build in installed()):
+    elif spec.version and needs_download(stack, spec.version):
         lacking.add(f"postgresql {spec.version}")
     return sorted(lacking)
 

@@ -210,6 +210,12 @@ def _require_libraries(stack: Stack, postgres: PostgresInstall) -> None:
         )
 
 
+def needs_download(stack: Stack, major: int) -> bool:
+    """Return whether no installed build of a major version has the libraries of contrib that the servers preload."""
+    libraries = CONTRIB.intersection(_preloaded(stack))
+    return not any(build.major == major and all(map(build.has_library, libraries)) for build in installed())
+
+
 def _preloaded(stack: Stack) -> dict[str, FileSetting]:
     """Return the libraries that the servers preload and the user's files do not include, each with its setting."""
     given = {Path(path).stem for host in stack.hosts for path in host.matching("*.so")}

@@ -1,0 +1,24 @@
+"""--fetch downloads a full PostgreSQL if the bundled one cannot run the user's files."""
+
+import shutil
+
+import pytest
+from checkout import CHECKOUT
+
+from outlast._internal.base.config import load_cluster
+from outlast._internal.places.as_written.reading.reader import read_stack
+from outlast._internal.places.as_written.software import programs
+from outlast._internal.places.as_written.software.lacking import lacking_programs
+
+
+@pytest.mark.parametrize(("library", "is_needed"), [("pg_stat_statements", True), ("vector", False)])
+def test_a_preloaded_library_of_contrib_needs_a_download(library, is_needed, tmp_path, monkeypatch):
+    bundled = [build for build in programs.installed() if build.source == "wheel"]
+    monkeypatch.setattr(programs, "installed", lambda *_: bundled)
+    files = shutil.copytree(CHECKOUT / "examples/patroni-keepalived", tmp_path / "files")
+    (files / "patroni-live.yml").write_text(
+        f"ttl: 30\npostgresql: {{parameters: {{shared_preload_libraries: {library}}}}}\n"
+    )
+    assert (
+        "postgresql 16" in lacking_programs(load_cluster(str(files)), read_stack([str(files)]))
+    ) == is_needed
