@@ -163,9 +163,10 @@ def test_a_mounted_directory_of_roots_is_assessed_as_written(clone, tmp_path):
 @pytest.mark.parametrize("name", ["pgpool-ssh", "repmgr-ssh"])
 def test_the_other_managers_fail_over_with_their_scripts_and_ssh(clone, name):
     mount = f"{clone}/tests/support/stacks/{name}:/work"
-    drill = "drill primary-power-off --system . --set version=17 --json"
-    done = run(clone, f"docker compose run --rm -v {mount} outlast {drill}")
-    assert {check["name"]: check["verdict"] for check in done.json["checks"]}["outage"] == "pass", done.out
+    step = "--only tour-db1-to-db2 --accept tour-db1-to-db2 --set version=17 --json"
+    done = run(clone, f"docker compose run --rm -v {mount} outlast assess . {step}")
+    states = {(duty["host"], duty["duty"]): duty["state"] for duty in done.json["coverage"]}
+    assert states["db2", "takes over"] == states["db3", "follows"] == "proved", done.err
 
 
 def test_an_application_is_added_as_the_manual_shows(clone):
