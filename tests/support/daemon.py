@@ -16,6 +16,7 @@ from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
 
+import conda_programs
 import docker
 from skips import cannot
 from waiting import until
@@ -39,9 +40,18 @@ def need_daemon() -> None:
     os.environ[VARIABLE] = address
 
 
+def need_compose() -> None:
+    """Put Compose from conda-forge on PATH, for a machine whose Docker has none."""
+    prefix = conda_programs.CACHE / "docker-compose-2.33"
+    conda_programs.install(prefix, ["docker-compose 2.33.*"], "20 MB")
+    if f"{prefix}/bin" not in os.get_exec_path():
+        os.environ["PATH"] = f"{prefix}/bin:{os.environ['PATH']}"
+
+
 def need_base_image() -> None:
-    """Provide a daemon with Debian's image, or skip the test. Without a registry, debootstrap builds the image."""
+    """Provide Compose and a daemon with Debian's image, or skip the test. debootstrap builds a missing image."""
     need_daemon()
+    need_compose()
     known = ["docker", "image", "inspect", BASE_IMAGE]
     if subprocess.run(known, capture_output=True, check=False).returncode == 0:
         return

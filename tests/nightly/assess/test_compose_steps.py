@@ -9,10 +9,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from daemon import need_daemon
+from daemon import need_compose, need_daemon
 from skips import cannot
 
-from outlast._internal.base.errors import UnavailableError
 from outlast._internal.lab.hosts.docker.compose import program
 from outlast._internal.translate.compose.editing import BEFORE_RECREATE, RECREATE
 
@@ -52,10 +51,7 @@ def states(output: str) -> set[str]:
 def top(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     need_daemon()
     cannot(None if shutil.which("docker") else "there is no Docker client")
-    try:
-        program()
-    except UnavailableError as error:
-        cannot(error.message)
+    need_compose()
     top = tmp_path_factory.mktemp("shop")
     for name, text in FILES.items():
         (top / name).write_text(text)

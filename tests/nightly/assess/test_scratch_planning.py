@@ -9,12 +9,12 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from skips import cannot
+from daemon import need_compose
 
 from outlast._internal.assess.compose import project
 from outlast._internal.assess.compose.rollout import plan_rollout
 from outlast._internal.assess.compose.round_trip import serialize_model
-from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.base.errors import ConfigError
 from outlast._internal.lab.hosts.docker.compose import program
 
 BASE = "services:\n  db1: {image: shop-db, environment: {SYNC: '${SYNC:-on}'}}\n"
@@ -44,10 +44,7 @@ def _in_a_project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(project, "require_docker", lambda: None)
     monkeypatch.setattr(project, "subnets_in_use", list)
     write({"compose.yml": BASE, "production.yml": PRODUCTION, "test.yml": "services: {}\n"})
-    try:
-        plan("compose.yml")
-    except UnavailableError as error:
-        cannot(error.message)
+    need_compose()
 
 
 def write(files: dict[str, str]) -> None:

@@ -11,11 +11,10 @@ import subprocess
 from contextlib import contextmanager
 from urllib.request import urlopen
 
-import conda_programs
 import debian_root
 import psycopg
 import pytest
-from daemon import at_the_daemon, need_daemon
+from daemon import at_the_daemon, need_compose, need_daemon
 from manual import INSTALL, ExampleFile, examples
 from program import Done, clean_clone
 from skips import require
@@ -25,7 +24,6 @@ from waiting import until
 pytestmark = [pytest.mark.alone, pytest.mark.timeout(1800)]
 
 BASE, IMAGE = "debian:trixie-slim", "localhost/outlast"
-COMPOSE_PREFIX = conda_programs.CACHE / "docker-compose-2.33"
 SECCOMP, APPARMOR, PATHS = (
     f"--security-opt {name}=unconfined" for name in ("seccomp", "apparmor", "systempaths")
 )
@@ -34,7 +32,7 @@ HOST_NETWORK_BUILD = "services: {outlast: {build: {network: host}}}\n"
 
 
 def run(directory, command):
-    argv = shlex.split(command.replace("docker compose", f"{COMPOSE_PREFIX}/bin/docker-compose"))
+    argv = shlex.split(command.replace("docker compose", "docker-compose"))
     environment = {**os.environ, "DOCKER_BUILDKIT": "0"}  # BuildKit needs a default bridge
     done = subprocess.run(
         argv,
@@ -62,7 +60,7 @@ def owners(directory):
 def clone(tmp_path_factory):
     require(debian_root.lacking())
     need_daemon()
-    conda_programs.install(COMPOSE_PREFIX, ["docker-compose 2.33.*"], "20 MB")
+    need_compose()
     top = tmp_path_factory.mktemp("container")
     if run(top, f"docker image inspect {BASE}").code:
         debian_root.import_image(top / "root", "trixie", BASE)

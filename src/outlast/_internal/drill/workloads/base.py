@@ -54,7 +54,7 @@ Answers = Sequence[bytes | None]
 class Txn(NamedTuple):
     """The details of an operation that is more than the workload's default write, such as a transaction or a read.
 
-    Args:
+    Attributes:
         f: The operation's function name in the history, such as "read".
         steps: What the client sends, in a form that the workload and its client agree on.
         payload: The operation's value at invocation, as JSON.
@@ -71,7 +71,7 @@ class Txn(NamedTuple):
 class Invocation(NamedTuple):
     """An operation for a client to send.
 
-    Args:
+    Attributes:
         value: The operation's value in the history.
         params: Arguments for the client. PostgreSQL's clients take them in binary format.
         key: The operation's key in the history.
@@ -125,7 +125,7 @@ class LoadContext(NamedTuple):
 class FinishedLoad(NamedTuple):
     """The information needed to read the data back at the end of a run, after the workloads have stopped.
 
-    Args:
+    Attributes:
         cluster: The cluster, after its faults were healed.
         workloads: The workloads to read back.
         configs: The configuration of each workload's first worker.

@@ -28,7 +28,7 @@ Without this variable, importing numpy starts one thread per core, and these thr
 class WorkerConfig:
     """The configuration of one worker process.
 
-    Args:
+    Attributes:
         name: The worker's name, which is also the name of its recording's directory in ``ops_folder``.
         dsn: Where to connect. For libpq, this is a connection string without a password. With several hosts
             and ``target_session_attrs=read-write``, the clients follow the primary. Other protocols usually

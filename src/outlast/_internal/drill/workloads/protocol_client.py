@@ -21,7 +21,7 @@ LIBPQ = "libpq"
 class Reply(NamedTuple):
     """The result of an operation.
 
-    Args:
+    Attributes:
         outcome: OK if it was acknowledged, FAIL only if it certainly did not happen, and otherwise INFO
             (unknown).
         told: The result of a read. An integer becomes the operation's value, a string becomes its JSON
@@ -94,7 +94,7 @@ The entry with the workload's name holds all values, sorted. Any other entries h
 class ClientFactory(NamedTuple):
     """The client implementation of one workload for one protocol.
 
-    Args:
+    Attributes:
         make: A function that creates a client from the worker's configuration and the client's number. It raises
             ValueError for an invalid DSN.
         read: A function that reads the workload's data back at the end of a run, and raises OSError if it fails. In

@@ -15,8 +15,9 @@ from outlast._internal.base.config.importers.base import At, shown
 from outlast._internal.deployment.compose.container import Container
 from outlast._internal.deployment.compose.roles import MANAGED, ContainerRole
 from outlast._internal.deployment.compose.variables import Text
-from outlast._internal.deployment.formats.values import switch
+from outlast._internal.deployment.formats.values import connection_options, switch
 from outlast._internal.systems.pg_auto_failover.section import KEEPER_DEFAULTS, MONITOR_DEFAULTS
+from outlast._internal.systems.pg_auto_failover.settings import has_keepalives
 from outlast._internal.translate.compose.readers import ContainerCluster
 from outlast._internal.translate.compose.server_settings import (
     report_unseen,
@@ -107,6 +108,8 @@ class PgAutoFailoverContainers:
             draft.service("monitor", monitor.name, monitor.at)
             draft.accept(monitor.at, "the pg_auto_failover monitor")
             _take_timing([monitor, *cluster.nodes, *cluster.others.get("job", ())], draft)
+        if (uri := _setting(cluster.primary, "monitor")) and has_keepalives(connection_options(uri)):
+            draft.take(uri.at, ("pg_auto_failover", "monitor_keepalives"), 1)
         if not cluster.primary.find(_CREATE) and not _setting(cluster.primary, "kind"):
             report_unseen(cluster.primary, draft, Fact.SYNC, Fact.TIMING)
         _accept_variables(cluster, draft)

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from functools import cached_property, partial
-from typing import Any, Final
+from typing import Any
 
 from outlast._internal.base.config.importers.base import Source
-from outlast._internal.deployment.formats.conf_units import as_number
 from outlast._internal.deployment.formats.formation import with_formation_value
 from outlast._internal.deployment.formats.pg_autoctl import with_autoctl_option
 from outlast._internal.deployment.formats.settings import Edit
@@ -18,10 +17,7 @@ from outlast._internal.postgres.deployed.editor import DeployedEditor
 from outlast._internal.postgres.deployed.servers import DeployedServerEditor
 from outlast._internal.postgres.editing.editor import SettingsChange
 from outlast._internal.systems.pg_auto_failover.editing import AutoctlEditor
-from outlast._internal.systems.pg_auto_failover.settings import FAST_URI
-
-_PROMPT_S: Final = 10
-"""The longest TCP timeouts in a monitor's URI that count as ``monitor_keepalives``."""
+from outlast._internal.systems.pg_auto_failover.settings import FAST_URI, has_keepalives
 
 
 class DeployedAutoFailover(DeployedCluster):
@@ -50,7 +46,7 @@ class DeployedAutoFailover(DeployedCluster):
         """Return the timeouts of the monitor and of a node. The user's hosts lack the ready-made lab's workaround."""
         monitor = self.deployment.monitor
         timeouts = (monitor.timeouts if monitor else {}) | self._keepers[host].timeouts
-        if _has_keepalives(self._keepers[host]):
+        if has_keepalives(self._keepers[host].monitor_login):
             timeouts["monitor_keepalives"] = 1
         return {"pg_auto_failover": {**timeouts, "mend_fast_forward": 0}}
 
@@ -86,7 +82,7 @@ class _AutoctlFilesEditor(DeployedEditor, AutoctlEditor):
                     key == "monitor_keepalives"
                     and value
                     and not node.is_monitor
-                    and not _has_keepalives(node)
+                    and not has_keepalives(node.monitor_login)
                 ):
                     at = node["pg_autoctl.monitor"]
                     yield at.file, partial(with_autoctl_option, key=at.key, value=_with_keepalives(at.text))
@@ -97,12 +93,6 @@ class _AutoctlFilesEditor(DeployedEditor, AutoctlEditor):
     def follow_up(self, sources: Sequence[Source], change: SettingsChange) -> Sequence[str]:
         """Return the commands that make the same change in the running cluster."""
         return self.steps(change)
-
-
-def _has_keepalives(node: AutoctlNode) -> bool:
-    timeout_ms = as_number(node.monitor_login.get("tcp_user_timeout")) or 0
-    idle_s = as_number(node.monitor_login.get("keepalives_idle")) or 0
-    return 0 < timeout_ms / 1000 <= _PROMPT_S and 0 < idle_s <= _PROMPT_S
 
 
 def _with_keepalives(uri: str) -> str:

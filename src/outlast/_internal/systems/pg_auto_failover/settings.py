@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
+from outlast._internal.deployment.formats.conf_units import as_number
 from outlast._internal.deployment.pg_autoctl_values import PRIORITY_DEFAULT as PRIORITY_DEFAULT
 from outlast._internal.deployment.pg_autoctl_values import time_to_detect_s
 from outlast._internal.lab.interfaces.base import OutageModel
@@ -83,6 +84,9 @@ MONITOR_CONF: Final = "monitor.conf"
 It is rewritten without the ``BRING_UP`` overrides once the cluster is up.
 """
 
+_PROMPT_S: Final = 10
+"""The longest TCP timeouts in a monitor's URI that count as ``monitor_keepalives``."""
+
 FAST_URI: Final = "&tcp_user_timeout=1000&keepalives_idle=1&keepalives_interval=1&keepalives_count=1"
 """Connection options with which a keeper notices within seconds that it is cut off from the monitor.
 
@@ -104,6 +108,13 @@ monitor.
 def monitor(spec: ClusterSpec) -> ServiceSpec:
     """Return the cluster's monitor."""
     return next(service for service in spec.services if service.kind == "monitor")
+
+
+def has_keepalives(options: Mapping[str, str]) -> bool:
+    """Return whether a connection to the monitor with these options soon notices a partition."""
+    timeout_ms = as_number(options.get("tcp_user_timeout")) or 0
+    idle_s = as_number(options.get("keepalives_idle")) or 0
+    return 0 < timeout_ms / 1000 <= _PROMPT_S and 0 < idle_s <= _PROMPT_S
 
 
 def pace(spec: ClusterSpec) -> dict[str, int]:

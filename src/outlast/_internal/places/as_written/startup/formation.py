@@ -11,7 +11,7 @@ import psycopg
 
 from outlast._internal.base.errors import RejectedFilesError
 from outlast._internal.base.sql_quoting import literal
-from outlast._internal.deployment.hosts import FIRST_BOOT
+from outlast._internal.deployment.hosts import FIRST_BOOT, StackHost
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode, FormationSettings
 from outlast._internal.lab.interfaces.wait import stop_polling
@@ -95,6 +95,10 @@ class FormationInstallation(Installation):
             failure.result()
         finally:
             await stop_polling(failure)
+
+    def _was_refused(self, standby: StackHost) -> bool:
+        """Return False. A base backup copies the primary's log, with the refusals that every new standby meets."""
+        return False
 
     async def _tell_monitor(self, query: str) -> None:
         """Run a query. The monitor may still be starting, and it refuses a change while it applies another."""

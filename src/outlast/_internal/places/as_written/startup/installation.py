@@ -440,11 +440,16 @@ class Installation:
         self._ask_leader_at_s = math.inf
         return '"Leader"' in (await self._cluster.patronictl(first.name, "list", "--format", "json")).stdout
 
+    def _was_refused(self, standby: StackHost) -> bool:
+        """Return whether a standby's logs show that the primary keeps refusing it."""
+        return (
+            sum(len(REFUSED.findall(self._logs.text(standby, name))) for name in ("patroni", "postgresql"))
+            > 3
+        )
+
     async def _unhealthy(self) -> str:
         for host in self._nodes[1:]:
-            if sum(
-                len(REFUSED.findall(self._logs.text(host, name))) for name in ("patroni", "postgresql")
-            ) > 3 and not await self._cluster.process_ids(host.name, "postgres"):
+            if self._was_refused(host) and not await self._cluster.process_ids(host.name, "postgres"):
                 raise RejectedFilesError(
                     f"{host.name} cannot log in to the primary:{self._logs.errors([host])}"
                 )
