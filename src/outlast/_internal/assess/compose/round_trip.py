@@ -20,6 +20,8 @@ def parse_model(output: bytes) -> ComposeModel:
     services = model["services"] = model.get("services") or {}
     for service in services.values():
         _restore_zero_limits(service)
+        if service.get("memswap_limit") == "-1":  # Compose 2.33 reads this only as a number
+            service["memswap_limit"] = -1
         _restore_zero_limits(service.get("build", {}))
         for devices in service.get("blkio_config", {}).values():
             if isinstance(devices, list):  # printed with Go's field names
