@@ -34,4 +34,4 @@ def test_a_soak_moves_the_primary_through_all_six_nodes_and_they_agree(tmp_path)
 def test_a_short_assessment_tests_every_standard_failure():
     result = report_of("assess streaming --profile fast --set sync=strict --rto 60s --accept-differences")
     assert (result["verdict"], result["ended"]) == ("pass", "complete"), result
-    assert [one["acked_lost"] for one in result["tested"]] == [0] * 7
+    assert [one["acked_lost"] for one in result["tested"]] == [0] * 9

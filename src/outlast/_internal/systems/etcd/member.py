@@ -356,6 +356,14 @@ async def leased(
     return base64.b64decode(str(pairs[0].get("value", ""))).decode(), str(pairs[0]["lease"])
 
 
+async def granted_ttl_s(lab: Lab, members: Sequence[NodeSpec], key: str, timeout_s: float = 1.0) -> int:
+    """Return the TTL with which a key's lease was granted, or 0 if it has none. Raises ConnectionError."""
+    if not (held := await leased(lab, members, key, timeout_s)):
+        return 0
+    answer = await _post_any(lab, members, "/v3/kv/lease/timetolive", {"ID": held[1]}, timeout_s)
+    return int(str(answer.field("grantedTTL") or 0))
+
+
 async def revoke(lab: Lab, members: Sequence[NodeSpec], lease: str, timeout_s: float = 2.0) -> None:
     """Revoke a lease, which deletes its keys as an expiry would. Raises ConnectionError if every member fails."""
     await _post_any(lab, members, "/v3/kv/lease/revoke", {"ID": lease}, timeout_s)

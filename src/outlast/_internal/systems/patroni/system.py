@@ -17,6 +17,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import json
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass
 from typing import Final
@@ -229,6 +230,27 @@ class PatroniSystem(PostgresSystem[PatroniCluster]):
         if wanted != settings.BRING_UP_TIMING:
             for leader in leaders:
                 await self._configure(cluster, leader, wanted)
+                await self._until_in_effect(cluster, leader.name, wanted)
+
+    async def _until_in_effect(
+        self, cluster: PatroniCluster, leader: str, timing: settings.PatroniTiming
+    ) -> None:
+        """Wait until a leader uses these timeouts. An earlier fault would meet the short ones of the start."""
+        site = site_of(cluster.spec, leader)
+        applied = cluster.lab.hosts[leader].folder / "data/patroni.dynamic.json"
+
+        async def pending() -> str:
+            try:
+                if not asdict(timing).items() <= json.loads(applied.read_text()).items():
+                    return "it has not read them"
+                ttl_s = await etcd.granted_ttl_s(cluster.lab, site.dcs, site.key("leader"))
+            except (OSError, ValueError) as error:
+                return str(error)
+            # etcd extends a lease that is short compared with its election timeout.
+            return "" if ttl_s >= timing.ttl else f"the leader key has a ttl of {ttl_s} s"
+
+        what = f"Patroni on {leader} to use its timeouts"
+        await wait_for_with_logs(pending, self._timeouts.replica_s, what, cluster, [leader])
 
     async def _until_sync_recorded(self, cluster: PatroniCluster) -> None:
         """Wait briefly for Patroni to record a synchronous standby, which takes about two seconds.
