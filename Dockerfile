@@ -33,11 +33,11 @@ RUN pip install --no-deps . \
  && for name in outlast pgbalancer-cluster raftlog pytest; do ln -s as-owner /usr/local/bin/$name; done \
  && useradd --uid 1000 --shell /bin/bash outlast \
  && install -d -m 1777 /home/outlast /home/outlast/.cache \
- && install -d -o outlast -g outlast /work
+ && install -d -o outlast -g outlast /project
 
 # Labs and caches go with the container. Only the reports are kept, in the mounted directory.
 ENV container=oci LANG=C.UTF-8 HOME=/home/outlast USER=outlast \
-    OUTLAST_STATE=/home/outlast/state OUTLAST_RUNS=/work/.outlast/runs
-WORKDIR /work
+    OUTLAST_STATE=/home/outlast/state OUTLAST_RUNS=/project/.outlast/runs
+WORKDIR /project
 ENTRYPOINT ["as-owner", "tini", "-g", "-s", "--", "entrypoint"]
 CMD ["--help"]

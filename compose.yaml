@@ -1,6 +1,6 @@
 # Outlast in one container. See docs/install.md.
 #
-#   docker compose run --rm -v "${PWD}/prod:/work" outlast assess . --rto 45s
+#   docker compose run --rm -v "${PWD}/prod:/project" outlast assess . --rto 45s
 #   docker compose up pgaf    # or soak, patroni or balancers; one at a time
 name: outlast
 
@@ -23,7 +23,7 @@ x-outlast: &outlast
 x-lab: &lab
   <<: *outlast
   profiles: [labs]
-  volumes: [".:/work"]
+  volumes: [".:/project"]
   environment:
     OUTLAST_CONTAINER_PORTS: 25500-25519 # for whatever has no fixed port, such as an added node
 

@@ -105,9 +105,9 @@ def query(clone, inside, port, statement):
 
 def test_the_demo_passes_and_its_report_belongs_to_the_user(clone):
     assert "no data loss" in succeed(
-        clone, f"docker compose run --rm -v {clone}:/work outlast drill primary-power-off"
+        clone, f"docker compose run --rm -v {clone}:/project outlast drill primary-power-off"
     )
-    succeed(clone, f"docker compose run --rm -v {clone}:/work outlast report last --html report.html")
+    succeed(clone, f"docker compose run --rm -v {clone}:/project outlast report last --html report.html")
     assert "PostgreSQL 17" in (clone / "report.html").read_text()
     assert owners(clone) == {debian_root.UID}
 
@@ -150,7 +150,7 @@ def test_a_mounted_directory_of_roots_is_assessed_as_written(clone, tmp_path):
     files = shutil.copytree(clone / "examples/patroni-keepalived", tmp_path / "files")
     done = run(
         clone,
-        f"docker compose run --rm -v {files}:/work outlast assess . --only tour-db1-to-db2 --json",
+        f"docker compose run --rm -v {files}:/project outlast assess . --only tour-db1-to-db2 --json",
     )
     assert done.json["selected_verdict"] == "pass", done.err
     assert list(files.glob(".outlast/runs/*-assess-*"))
@@ -160,7 +160,7 @@ def test_a_mounted_directory_of_roots_is_assessed_as_written(clone, tmp_path):
 
 @pytest.mark.parametrize("name", ["pgpool-ssh", "repmgr-ssh"])
 def test_the_other_managers_fail_over_with_their_scripts_and_ssh(clone, name):
-    mount = f"{clone}/tests/support/stacks/{name}:/work"
+    mount = f"{clone}/tests/support/stacks/{name}:/project"
     step = "--only tour-db1-to-db2 --accept tour-db1-to-db2 --set version=17 --json"
     done = run(clone, f"docker compose run --rm -v {mount} outlast assess . {step}")
     states = {(duty["host"], duty["duty"]): duty["state"] for duty in done.json["coverage"]}
@@ -184,8 +184,8 @@ def test_an_application_is_added_as_the_manual_shows(clone):
 
 
 def test_a_read_only_directory_is_refused_at_once(clone, tmp_path):
-    done = run(clone, f"docker compose run --rm -v {tmp_path}:/work:ro outlast up patroni")
-    assert done.code == 64 and "/work/.outlast/runs" in done.err
+    done = run(clone, f"docker compose run --rm -v {tmp_path}:/project:ro outlast up patroni")
+    assert done.code == 64 and "/project/.outlast/runs" in done.err
 
 
 @pytest.mark.parametrize(
@@ -194,7 +194,7 @@ def test_a_read_only_directory_is_refused_at_once(clone, tmp_path):
         (APPARMOR, f"{SECCOMP} {PATHS}"),
         (f"{APPARMOR} {PATHS}", SECCOMP),
         (f"{APPARMOR} {SECCOMP}", PATHS),
-        (f"{APPARMOR} {SECCOMP} {PATHS} --tmpfs /work --cap-drop ALL", "--cap-add SETFCAP"),
+        (f"{APPARMOR} {SECCOMP} {PATHS} --tmpfs /project --cap-drop ALL", "--cap-add SETFCAP"),
     ],
 )
 def test_the_error_names_exactly_the_missing_options(clone, given, missing):

@@ -1,6 +1,5 @@
 """A Patroni lab starts with short timeouts. No fault may meet those instead of the stated ones."""
 
-
 import pytest
 from labs import lab_up
 

@@ -58,5 +58,5 @@ def test_no_lab_is_left_if_runs_cannot_be_stored(monkeypatch, tmp_path):
 
 
 def test_the_patch_of_a_mounted_directory_has_a_path_that_also_works_outside():
-    assessment = failing_assessment(patch_file="/work/.outlast/runs/one/fix.patch")
+    assessment = failing_assessment(patch_file="/project/.outlast/runs/one/fix.patch")
     assert apply_command(assessment).endswith(" .outlast/runs/one/fix.patch")

@@ -104,5 +104,5 @@ def apply_command(assessment: Assessment) -> str:
     if not assessment.patch_file or assessment.in_place:
         return ""
     # The container stores runs in the mounted directory, which has another path on the user's machine.
-    path = re.sub(r"^/work/(?=\.outlast/)", "", assessment.patch_file)
+    path = re.sub(r"^/project/(?=\.outlast/)", "", assessment.patch_file)
     return f"git apply --unidiff-zero {shlex.quote(path)}"
