@@ -24,7 +24,7 @@ def test_config_in_the_document_is_read_with_and_without_security(tmp_path: Path
     path.write_text(node)
     assert load(path, {}).security is None
     path.write_text(node + security)
-    assert load(path, {}).security is not None
+    assert load(path, {}).security.peer_name == "peer.demo.internal"
 
 
 def test_every_command_in_the_document_is_understood() -> None:

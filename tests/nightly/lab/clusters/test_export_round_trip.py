@@ -141,6 +141,15 @@ def behaviour(spec: ClusterSpec, omitted: Mapping[str, str]) -> dict[str, object
     return {key: value for key, value in facts.items() if key not in omitted}
 
 
+def test_keepalives_that_one_node_lacks_are_not_imported(tmp_path: Path) -> None:
+    write(tmp_path, project_of(load_cluster("pg_auto_failover", ["profile=fast"]), tmp_path).files)
+    file = tmp_path / "docker-compose.yml"
+    head, option, tail = file.read_text().rpartition("tcp_user_timeout")
+    assert option in head
+    file.write_text(f"{head}application_name{tail}")
+    assert pg_auto_failover.pace(import_files([str(file)], ThisMachine()).spec)["monitor_keepalives"] == 0
+
+
 def write(folder: Path, files: Mapping[str, str]) -> None:
     for name, text in files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)

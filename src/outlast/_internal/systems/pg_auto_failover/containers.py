@@ -108,7 +108,9 @@ class PgAutoFailoverContainers:
             draft.service("monitor", monitor.name, monitor.at)
             draft.accept(monitor.at, "the pg_auto_failover monitor")
             _take_timing([monitor, *cluster.nodes, *cluster.others.get("job", ())], draft)
-        if (uri := _setting(cluster.primary, "monitor")) and has_keepalives(connection_options(uri)):
+        # The lab has one value for all nodes, and must not fence a node that would not fence itself.
+        uris = [_setting(node, "monitor") for node in cluster.nodes]
+        if (uri := uris[0]) and all(has_keepalives(connection_options(own or "")) for own in uris):
             draft.take(uri.at, ("pg_auto_failover", "monitor_keepalives"), 1)
         if not cluster.primary.find(_CREATE) and not _setting(cluster.primary, "kind"):
             report_unseen(cluster.primary, draft, Fact.SYNC, Fact.TIMING)
