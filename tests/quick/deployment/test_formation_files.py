@@ -5,13 +5,14 @@ import shutil
 from pathlib import Path
 
 import pytest
-from formation_files import CONFIG, DATA, NODES, write_formation
+from formation_files import CONFIG, DATA, NODES, write_formation, write_generated_rules
 
 from outlast._internal.base.config.importers.base import Source
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.formats.pg_autoctl import read_autoctl_config, with_autoctl_option
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.stack.clusters import find_clusters
+from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.places.as_written.reading.reader import describe, read_stack
 from outlast._internal.places.as_written.remedies.fixes import changes_of
 from outlast._internal.review.files import review_files
@@ -74,6 +75,21 @@ def test_a_primary_that_promises_less_than_its_monitor_relies_on_cannot_pass(lin
     errors = [item.rule for item in review_files(["."]) if item.severity == "error"]
     assert errors == ["standby-names-overridden"] * is_weaker
     assert any(own.decisive for own in read_stack(["."]).differences) == is_weaker
+
+
+@pytest.mark.parametrize("rewound", [[], ["db2"]])
+def test_a_fix_admits_the_first_node_wherever_its_file_is(rewound):
+    write_generated_rules(Path())
+    for host in rewound:
+        shutil.copy(f"db1/{DATA}/pg_hba.conf", f"{host}/{DATA}")
+    spec = ClusterSpec(**describe(["."]))
+
+    (precaution,) = system(spec.system).fix_precautions(spec, review_files(["."]))
+
+    changes = changes_of(spec, precaution.settings)
+    assert [change.file for change in changes] == [f"{host}/{DATA}/pg_hba.conf" for host in ("db1", *rewound)]
+    for change in changes:
+        assert "+host replication,postgres pgautofailover_replicator 192.0.2.11/32 trust\n" in change.diff
 
 
 def test_the_review_reports_a_monitor_without_health_checks():

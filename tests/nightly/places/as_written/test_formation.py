@@ -2,11 +2,14 @@
 
 import json
 import shutil
+from pathlib import Path
 
 import pytest
-from formation_files import CONFIG, DATA, NODES, write_formation
+from formation_files import CONFIG, DATA, NODES, write_formation, write_generated_rules
 from program import outlast
 from skips import needs
+
+from outlast._internal.review.files import corrected_files
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900), needs("pg_autoctl")]
 TIMEOUTS = {
@@ -122,6 +125,33 @@ def test_the_monitor_gets_the_formation_and_the_units_keep_their_user(site):
     done = outlast("drill", str(file), "--system", str(site), timeout_s=600)
 
     assert done.code == 0, done.out + done.err
+
+
+@pytest.mark.parametrize("is_corrected", [False, True])
+def test_the_first_node_follows_one_that_was_rewound_from_it_only_with_the_correction(site, is_corrected):
+    write_generated_rules(site)
+    if is_corrected:
+        for name, content in corrected_files([str(site)], ["hba-copied-by-rewind"]).items():
+            Path(name).write_bytes(content)
+    settings = json.loads((path := site / "pg_autoctl-settings.json").read_text())
+    settings["nodes"][-1]["value"] = "0"
+    path.write_text(json.dumps(settings))
+    drill = {
+        "name": "there-and-back",
+        "workload": {"append": {"rate": 20}},
+        "duration": 75,
+        "timeline": [
+            {"at": 1, "action": "switchover", "on": "primary"},
+            {"at": 20, "fault": "net_partition", "on": "db2", "heal": 25},
+            {"at": 65, "action": "switchover", "on": "primary"},
+        ],
+    }
+    (file := site.parent / "drill.json").write_text(json.dumps(drill))
+
+    done = outlast("drill", str(file), "--system", str(site), timeout_s=600)
+
+    assert done.code == (0 if is_corrected else 1), done.out + done.err
+    assert ("no pg_hba.conf entry" in " ".join(done.out.split())) != is_corrected, done.out
 
 
 def test_a_monitor_that_refuses_the_nodes_ends_the_start(site):

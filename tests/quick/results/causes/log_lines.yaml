@@ -218,6 +218,8 @@ from_source:
   pg_autoctl:
     - "ERROR Failed to become standby server, see above for details"
     - "fe_sendauth: no password supplied"
+    - "ERROR Failed to establish a replication connection to the new primary, see above for details"
+    - "FATAL:  no pg_hba.conf entry for replication connection from host \"192.0.2.11\", user \"pgautofailover_replicator\", no encryption"
     - "ERROR Monitor ERROR:  invalid input syntax for type integer: \"\""
     - "ERROR Failed to get other nodes from the monitor while running"
     - "FATAL An instance of pg_autoctl is already running with PID 1"

@@ -9,13 +9,15 @@ from __future__ import annotations
 import posixpath
 import shlex
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from pydantic import JsonValue
 
 from outlast._internal.assess.compose.survey import SurveyedContainer
 from outlast._internal.assess.compose.tracing import LineEdits, ProjectSources
+from outlast._internal.deployment.formats.hba import HbaRule
+from outlast._internal.deployment.model.autoctl_hba import missing_rules
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
 from outlast._internal.deployment.pg_autoctl_values import KEEPER_DEFAULTS, MONITOR_DEFAULTS
@@ -26,18 +28,24 @@ _LOCATIONS: Final = ("PGDATA", "XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_RUNTIME_
 _FENCE: Final = "timeout.network_partition_timeout"
 _MONITOR_URI: Final = "pg_autoctl.monitor"
 _SYNC_STANDBYS: Final = "formation.number_sync_standbys"
+_ADMITS_ITSELF: Final = "hba.admits_itself"
 _NOT_APPLIED: Final = "Not applied. Repeat this when pg_autoctl show state lists the node as healthy."
 _DEFAULTS: Final = {**MONITOR_DEFAULTS, **KEEPER_DEFAULTS}
 
 
 @dataclass(frozen=True, slots=True)
 class AutoctlChange:
-    """The settings that a fix changes in one container. The keys are those of ``settings_by_host``."""
+    """The settings that a fix changes in one container. The keys are those of ``settings_by_host``.
+
+    Attributes:
+        own_rule: The rule that the fix adds to one pg_hba.conf, if any. Each node gets it with its own address.
+    """
 
     container: SurveyedContainer
     node: AutoctlNode
     old: Mapping[str, str] = field(repr=False)
     new: Mapping[str, str] = field(repr=False)
+    own_rule: HbaRule | None = None
 
     def in_project(self, sources: ProjectSources) -> tuple[LineEdits, JsonValue]:
         """Return the edits of the values that the project states, and a hook for the others or None."""
@@ -47,7 +55,7 @@ class AutoctlChange:
             # A file that repeats a default may be unused.
             is_chosen = (
                 "." in key
-                and key != _MONITOR_URI
+                and key not in (_MONITOR_URI, _ADMITS_ITSELF)
                 and old not in ("", str(_DEFAULTS.get(key.partition(".")[2])))
             )
             if is_chosen and (stated := sources.restated(key, old, value, self.container.environment, edits)):
@@ -80,7 +88,7 @@ class AutoctlChange:
         statements, in_file, on_monitor = [], [], []
         for key in keys:
             (scope, _, name), value = key.partition("."), self.new[key]
-            if scope == "timeout" or key == _MONITOR_URI:
+            if scope == "timeout" or key in (_MONITOR_URI, _ADMITS_ITSELF):
                 in_file.append(key)
             elif scope in ("node", "formation"):
                 on_monitor.append(self._set_command(scope, name, value))
@@ -103,11 +111,11 @@ class AutoctlChange:
         return f"{self._program} set {scope} {name.replace('_', '-')} {options} {value}"
 
     def _file_commands(self, keys: Sequence[str]) -> list[str]:
-        """Return the commands that edit pg_autoctl.cfg.
+        """Return the commands that edit pg_autoctl.cfg and pg_hba.conf.
 
-        A keeper overwrites that file while it creates its node, and again when it starts. So the commands fail unless
-        the node exists and the values stay. It also rewrites the file during the reload that ``config set`` triggers,
-        which would undo an edit of the URI, so that comes first.
+        A keeper overwrites both while it creates its node, and again when it starts. So the commands fail unless the
+        node exists and the values stay. It also rewrites pg_autoctl.cfg during the reload that ``config set``
+        triggers, which would undo an edit of the URI, so that comes first.
         """
         config, edits, checks = f"{self._program} config", [], []
         for key in sorted(keys, key=lambda key: key != _MONITOR_URI):
@@ -118,6 +126,12 @@ class AutoctlChange:
                 append = shlex.quote("/^monitor *=/s/$/" + options.replace("&", r"\&") + "/")
                 edits.append(f"file=$({self._program} show file --config)")
                 edits.append(f'{{ {is_there} || sed -i {append} "$file"; }}')
+                checks.append(is_there)
+            elif key == _ADMITS_ITSELF and self.own_rule:
+                hba = shlex.quote(f"{self.node.pgdata}/pg_hba.conf")
+                is_there = f'grep -qxF "$rules" {hba}'
+                edits += _rules_commands(self.own_rule, self.node.hostname)
+                edits.append(f'{{ {is_there} || printf "\\n%s\\n" "$rules" >> {hba}; }}')
                 checks.append(is_there)
             else:
                 edits.append(f"{config} set {key} {value} >/dev/null")
@@ -160,21 +174,28 @@ def autoctl_changes(
 ) -> list[AutoctlChange]:
     """Return the change of each container, in the order in which to make them on a running cluster."""
     old, new = settings_by_host(before), settings_by_host(after)
+    admitted = [
+        missing_rules(before, node)[node].rule
+        for node in before.keepers
+        if (old[node.settings.host][_ADMITS_ITSELF], new[node.settings.host][_ADMITS_ITSELF]) == ("no", "yes")
+    ]
     changes = []
     for node in before.autoctl_nodes:
         host = node.settings.host
         values = {key: value for key, value in new[host].items() if value != old[host].get(key)}
         if host != before.keepers[-1].settings.host:  # set it once, when the others are in the quorum
             values.pop(_SYNC_STANDBYS, None)
+        if admitted and not node.is_monitor:  # on empty volumes, any of the nodes may be created first
+            values[_ADMITS_ITSELF] = "yes"
         if values:
-            changes.append(AutoctlChange(containers[host], node, old[host], values))
+            changes.append(AutoctlChange(containers[host], node, old[host], values, *admitted[:1]))
     # An isolated primary must demote itself before the monitor replaces it, even halfway through the changes.
     fences_later = any(int(own.new.get(_FENCE, 0)) > int(own.old.get(_FENCE, 0)) for own in changes)
     return sorted(changes, key=lambda change: change.node.is_monitor != fences_later)
 
 
 def settings_by_host(deployment: Deployment) -> dict[str, dict[str, str]]:
-    """Return PostgreSQL's parameters on each host, and pg_autoctl's ``timeout.*``, ``node.*`` and ``formation.*``."""
+    """Return PostgreSQL's parameters on each host, and pg_autoctl's settings, such as ``timeout.*`` and ``node.*``."""
     found = {}
     for node in deployment.autoctl_nodes:
         values = {name: at.text for name, at in node.server.parameters.entries.items()}
@@ -182,11 +203,25 @@ def settings_by_host(deployment: Deployment) -> dict[str, dict[str, str]]:
         values |= {f"{scope}.{name}": str(value) for name, value in node.timeouts.items()}
         if not node.is_monitor:
             values[_MONITOR_URI] = node.monitor_uri
+            values[_ADMITS_ITSELF] = "no" if node in missing_rules(deployment, node) else "yes"
             values["node.candidate_priority"] = str(formation.priority(node.name))
             values["node.replication_quorum"] = str(formation.is_in_quorum(node.name)).lower()
             values[_SYNC_STANDBYS] = str(formation.number_sync_standbys)
         found[node.settings.host] = values
     return found
+
+
+def _rules_commands(rule: HbaRule, hostname: str) -> list[str]:
+    """Return the commands that set ``$rules`` to a rule for each IPv4 address of a container, or fail.
+
+    A rule for its name would not match, because Docker's reverse DNS gives other containers another name for it.
+    """
+    parts = str(replace(rule, address="\0/32")).split("\0")
+    line = "$address".join(map(_double_quoted, parts))
+    return [
+        f'addresses=$(getent ahostsv4 {shlex.quote(hostname)} | cut -d" " -f1 | sort -u | grep .)',
+        f"rules=$(for address in $addresses; do echo {line}; done)",
+    ]
 
 
 def _literal(value: str) -> str:

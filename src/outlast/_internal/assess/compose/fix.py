@@ -171,7 +171,7 @@ def project_fix(
             containers.get(file.partition("/")[0]),
             re.findall(r"(?m)^\+(?!\+\+ )\s*(.+)", diff),
         )
-        if fix.autoctl and (file == FORMATION_FILE or _SET_BY_COMMANDS.search(file)):
+        if any(_is_made_by(change, file, added) for change in fix.autoctl):
             continue
         if container and f"{UNITS}/" in file and file.endswith(".conf"):
             drop_ins[container.service] = dict(line.partition("=")[::2] for line in added)
@@ -200,6 +200,13 @@ def project_fix(
     elif (fix.edits_live or fix.autoctl) and fix.needs_restart:
         fix.obstacle = "it was not traced to your files, and needs a restart of PostgreSQL"
     return fix
+
+
+def _is_made_by(change: AutoctlChange, file: str, added: Sequence[str]) -> bool:
+    """Return whether commands replace an edit that adds some lines to a container's file."""
+    if change.own_rule and list(added) == [str(change.own_rule)]:
+        return True
+    return file == FORMATION_FILE or bool(_SET_BY_COMMANDS.search(file))
 
 
 def _edited_files(

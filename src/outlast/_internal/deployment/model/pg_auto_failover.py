@@ -42,7 +42,7 @@ GENERATED_FILES: Final = ("postgresql-auto-failover.conf", "postgresql-auto-fail
 """The files that pg_autoctl overwrites. postgresql.conf includes them first, so its own lines override theirs."""
 _SET_BY_STATE: Final = ("synchronous_standby_names", "default_transaction_read_only")
 """What pg_autoctl sets with ALTER SYSTEM as a node changes its state. These are not the user's settings."""
-_REPLICATOR: Final = "pgautofailover_replicator"
+REPLICATOR: Final = "pgautofailover_replicator"
 _TRANSITIONS_S: Final = 5
 """How long the states of a failover take. Each needs a report, and keepers report once a second."""
 
@@ -191,9 +191,9 @@ class AutoctlNode:
     def database_node(self, formation: FormationSettings, addresses: AddressBook) -> DatabaseNode:
         """Return the model of the node's PostgreSQL server."""
         # Without --skip-pg-hba, pg_autoctl adds pg_hba.conf lines for replication. It adds none for pg_rewind.
-        logins = {"rewind": ("postgres", _REPLICATOR)}
+        logins = {"rewind": ("postgres", REPLICATOR)}
         if self["postgresql.auth_method"].text == "skip":
-            logins["replication"] = ("replication", _REPLICATOR)
+            logins["replication"] = ("replication", REPLICATOR)
         return DatabaseNode(
             name=self.name,
             host=addresses.machine(self.hostname),

@@ -112,10 +112,12 @@ from outlast._internal.results.history.coverage import HostDuty
 from outlast._internal.results.history.review import REVIEW_KEY, ReviewItem
 
 _UNANNOUNCED = "virtual-ip-not-announced"
+_COPIED_HBA = "hba-copied-by-rewind"
 _CORRECTION_COSTS = {
     "socket-in-data-directory": "Local clients must use the new socket directory, and writes pause for "
     "PostgreSQL's restart.",
     _UNANNOUNCED: "A host that gives up the virtual address sends one more VRRP advert.",
+    _COPIED_HBA: "",
 }
 """The review rules whose fix is also tried as a remedy, each with the drawback that reports show for the fix.
 
@@ -329,7 +331,7 @@ class AsWrittenSystem(System[StackCluster]):
 
     def fix_precautions(self, spec: ClusterSpec, review: Sequence[ReviewItem]) -> Sequence[Remedy]:
         rules = {item.rule for item in review}
-        precautions = [_correction(_UNANNOUNCED)] if _UNANNOUNCED in rules else []
+        precautions = [_correction(rule) for rule in (_UNANNOUNCED, _COPIED_HBA) if rule in rules]
         if "patroni-overwrites-leader-key" in rules and (upgrade := patroni_upgrade(spec, stack_of(spec))):
             precautions.append(upgrade)
         return precautions

@@ -227,6 +227,19 @@ rules:
         risk: A rejoin erases the commits that only the former primary has.
     permanent: true
 
+  - id: rejoin-not-admitted
+    explains: [node-behind]
+    cause: '{node} could not follow the new primary, which has {reason}.'
+    when:
+      - {log: pg_autoctl, node: subject, at: until-end, match: 'Failed to establish a replication connection to the new primary'}
+      - {log: pg_autoctl, node: subject, at: until-end, match: '(?P<reason>no pg_hba.conf entry for replication connection[^,]*)'}
+    remedy:
+      - text: >-
+          Admit every node for replication in every pg_hba.conf, and reload PostgreSQL. Include the node itself, because
+          pg_rewind copies its file to the others.
+        risk: A rule that is too broad lets other hosts copy all your data.
+    permanent: true
+
   - id: health-check-failed
     explains: [failover]
     cause: The monitor's health checks of {node} failed; {outcome}.
