@@ -8,6 +8,7 @@ from outlast._internal.postgres.builds.install import Origin as Origin
 from outlast._internal.postgres.builds.install import PostgresInstall as PostgresInstall
 from outlast._internal.postgres.builds.chosen import postgres_origin as postgres_origin
 from outlast._internal.postgres.builds.install import installed as installed
+from outlast._internal.postgres.builds.install import chosen_major as chosen_major
 from outlast._internal.postgres.builds.packages import postgres_package_hint as postgres_package_hint
 from outlast._internal.postgres.servers.bootstrap import make_data as make_data
 from outlast._internal.postgres.servers.bootstrap import make_witness_data as make_witness_data

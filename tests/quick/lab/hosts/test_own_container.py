@@ -6,10 +6,13 @@ from program import outlast_in_process
 
 from outlast._internal.assess.report.with_fix import apply_command
 from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.lab.clusters import machine_checks
 from outlast._internal.lab.hosts import ports
 from outlast._internal.lab.hosts.own_container import missing_options
 from outlast._internal.lab.hosts.state import labs_folder
 from outlast._internal.postgres.builds.install import find
+from outlast._internal.systems.pg_auto_failover import keeper
+from outlast._internal.systems.repmgr import settings as repmgr_settings
 
 
 @pytest.mark.parametrize(
@@ -47,6 +50,20 @@ def test_the_default_version_yields_to_a_stated_one_and_is_never_ignored(monkeyp
     monkeypatch.setenv("OUTLAST_POSTGRESQL", "99")
     with pytest.raises(UnavailableError, match="PostgreSQL 99"):
         find(None)
+
+
+@pytest.mark.parametrize("manager", [keeper, repmgr_settings])
+def test_a_manager_that_lacks_the_default_version_does_not_run_another(monkeypatch, manager):
+    monkeypatch.setenv("OUTLAST_POSTGRESQL", "99")
+    with pytest.raises(UnavailableError, match="PostgreSQL 99"):
+        manager.find(None)
+
+
+@pytest.mark.parametrize("folder", ["/proc", "/dev/null/runs"])
+def test_the_doctor_reports_that_runs_cannot_be_stored(monkeypatch, folder):
+    monkeypatch.setenv("OUTLAST_RUNS", folder)
+    (found,) = machine_checks._stored_runs()
+    assert found.state == "bad" and "OUTLAST_RUNS" in found.remedy
 
 
 def test_no_lab_is_left_if_runs_cannot_be_stored(monkeypatch, tmp_path):

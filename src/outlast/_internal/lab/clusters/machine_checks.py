@@ -10,6 +10,7 @@ import secrets
 import shutil
 import subprocess
 import sys
+import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
@@ -19,7 +20,7 @@ from outlast._internal.lab.clusters import import_check, installation, lookup
 from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis, MachineCheck, is_well
 from outlast._internal.lab.hosts import runtimes
 from outlast._internal.lab.hosts.runtimes import LabPlan
-from outlast._internal.lab.hosts.state import cache_folder, labs_folder, state_folder
+from outlast._internal.lab.hosts.state import RUNS, cache_folder, labs_folder, runs_folder, state_folder
 from outlast._internal.lab.interfaces.programs import PROGRAMS, package_hint, program
 from outlast._internal.lab.interfaces.registry import SYSTEMS
 from outlast._internal.lab.interfaces.system import System
@@ -208,6 +209,22 @@ def _disk_space() -> list[Diagnosis]:
     return diagnoses
 
 
+def _stored_runs() -> list[Diagnosis]:
+    """Report a directory for runs that cannot be written, such as a read-only mount."""
+    try:
+        tempfile.TemporaryFile(dir=runs_folder()).close()
+    except UnavailableError as error:
+        return [Diagnosis("stored runs", CheckState.BAD, error.message, error.hint)]
+    except OSError as error:
+        said = f"cannot write to {runs_folder()}: {error.strerror}"
+        return [
+            Diagnosis(
+                "stored runs", CheckState.BAD, said, f"make it writable, or set {RUNS} to another directory"
+            )
+        ]
+    return []
+
+
 def _leftovers() -> list[Diagnosis]:
     dead = []
     for name in lookup.labs():
@@ -238,6 +255,7 @@ CHECKS: Final[Sequence[MachineCheck]] = (
     installation.optional_parts,
     _programs,
     _disk_space,
+    _stored_runs,
     installation.former_folders,
     _leftovers,
 )

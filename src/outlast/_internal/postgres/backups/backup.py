@@ -27,7 +27,7 @@ from outlast._internal.lab.interfaces.programs import program, self_description
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.postgres.backups.backup_options import global_section, refused_backup
 from outlast._internal.postgres.builds.chosen import postgres_of, postgres_origin
-from outlast._internal.postgres.builds.install import find, installed
+from outlast._internal.postgres.builds.install import chosen_major, find, installed
 from outlast._internal.postgres.builds.packages import postgres_package_hint
 from outlast._internal.postgres.section import POSTGRESQL
 from outlast._internal.postgres.servers.seed import POSTGRES_UID, SUPERUSER
@@ -119,7 +119,9 @@ def with_archive(spec: ClusterSpec, folder: Path) -> ClusterSpec:
         raise UnavailableError(f"backup=on requires PostgreSQL, which {spec.system} does not use")
     image = spec.image
     origin = postgres_origin(spec)
-    version = spec.version or (None if isinstance(origin, Path) else _newest(image, tls=spec.tls))
+    version = chosen_major(spec.version, origin) or (
+        None if isinstance(origin, Path) else _newest(image, tls=spec.tls)
+    )
     if (install := find(version, origin)).major not in _majors(image):
         raise UnavailableError(
             f"pgBackRest {'.'.join(map(str, _version(image)))} does not support PostgreSQL {install.major}",

@@ -23,6 +23,7 @@ Origin = str | Path | None
 
 BUILD: Final = "build"
 FETCHED: Final = "conda-forge"
+_DEFAULT_VERSION: Final = "OUTLAST_POSTGRESQL"
 OLDEST_MAJOR: Final = 13
 NEWEST_MAJOR: Final = 18
 """The major version to fetch if neither the cluster nor an installed build determines one."""
@@ -172,7 +173,7 @@ def find(
         UnavailableError: No installation matches.
     """
     if version is None and origin is None:
-        version = os.environ.get("OUTLAST_POSTGRESQL") or None
+        version = os.environ.get(_DEFAULT_VERSION) or None
     candidates = [
         install
         for install in installed(origin)
@@ -192,6 +193,13 @@ def find(
             build.source == FETCHED,
         ),
     )
+
+
+def chosen_major(version: int | None, origin: Origin = None) -> int | None:
+    """Return the major version that a cluster or $OUTLAST_POSTGRESQL states, or None. Raises UnavailableError."""
+    if version is None and origin is None and os.environ.get(_DEFAULT_VERSION):
+        return find(None).major
+    return version
 
 
 def _not_found(version: int | str | None, origin: Origin, *, tls: bool) -> UnavailableError:

@@ -13,7 +13,7 @@ from outlast._internal.lab.hosts.base import Completed, Host, Program
 from outlast._internal.lab.interfaces.builds import program_of
 from outlast._internal.lab.interfaces.credentials import PASSFILE
 from outlast._internal.postgres.builds.chosen import postgres_origin
-from outlast._internal.postgres.builds.install import Origin, PostgresInstall, installed
+from outlast._internal.postgres.builds.install import Origin, PostgresInstall, chosen_major, installed
 from outlast._internal.postgres.builds.packages import postgres_package_hint
 from outlast._internal.postgres.servers.seed import POSTGRES_UID, SUPERUSER
 from outlast._internal.postgres.servers.settings import POSTGRES_PORT
@@ -51,6 +51,7 @@ def find(version: int | None, origin: Origin = None) -> PostgresInstall:
     Raises:
         UnavailableError: No installation matches.
     """
+    version = chosen_major(version, origin)
     able = [candidate for candidate in installed(origin) if candidate.has_library(_LIBRARY)]
     for install in able:
         if version in (None, install.major):

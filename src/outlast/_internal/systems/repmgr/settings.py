@@ -110,6 +110,7 @@ def find(version: int | None, origin: pg.Origin = None) -> pg.PostgresInstall:
     Args:
         version: The required major version, or None for any.
     """
+    version = pg.chosen_major(version, origin)
     for install in pg.installed(origin):
         if version in (None, install.major) and install.bin_dir / "repmgrd" in install.programs():
             return install

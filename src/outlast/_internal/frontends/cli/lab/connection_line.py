@@ -38,10 +38,13 @@ def connection_lines(cluster: Cluster, view: ClusterView) -> list[str]:
         "passfile": str(cluster.credentials.passfile),
         **certificates.libpq_parameters(cluster.lab.folder),
     }
+    notes = []
     if os.environ.get(CONTAINER_PORTS):  # the user connects from outside, where these files do not exist
         files = {}
+        notes.append("ports:     your machine reaches only those that the container publishes (docker ps)")
     variables = "".join(f"PG{name.upper()}={shlex.quote(value)} " for name, value in files.items())
     return [
         f"connect:   {variables}psql '{conninfo}'",
         f"passwords: outlast credentials --lab {cluster.lab.name}",
+        *notes,
     ]

@@ -28,7 +28,7 @@ from outlast._internal.places.as_written.production.entry import uses_tls
 from outlast._internal.places.as_written.production.settings import server_settings
 from outlast._internal.places.as_written.software.patroni_builds import PatroniBuild
 from outlast._internal.places.as_written.software.postgres_features import lacking_features
-from outlast._internal.postgres.builds.install import CONTRIB, PostgresInstall, find, installed
+from outlast._internal.postgres.builds.install import CONTRIB, PostgresInstall, chosen_major, find, installed
 
 _BIN_DIRECTORY: Final = re.compile(
     r"""(/usr/(?:lib/postgresql/|pgsql-)\d+/bin)|bin_?dir['"]?\s*[:=]\s*['"]?(/[\w./-]+)"""
@@ -143,6 +143,7 @@ def postgres_for(
 
     `own` is the directory of a build that the user chose with ``bin.postgres``.
     """
+    version = chosen_major(version, own)
     if extension := manager_extension(stack):
         if not own:
             return _postgres_with(extension, stack, version)
