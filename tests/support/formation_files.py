@@ -66,7 +66,7 @@ def write_formation(top: Path, *, is_synchronous: bool = True) -> None:
         for name in NODES.values()
     ]
     number = {"value": str(int(is_synchronous)), "setting": "number_sync_standbys", "nodename": "default"}
-    standbys = "ANY 1 (pgautofailover_standby_2)" if is_synchronous else ""
+    standbys = "ANY 1 (pgautofailover_standby_2, pgautofailover_standby_3)" if is_synchronous else ""
     primary = {"value": f"'{standbys}'", "setting": "synchronous_standby_names", "nodename": NODES["db1"]}
     settings = {"nodes": rows, "formation": [number], "primary": [primary]}
     files = {

@@ -60,21 +60,23 @@ def test_a_slot_that_is_fixed_to_an_id_of_production_prevents_a_pass():
 
 
 @pytest.mark.parametrize(
-    ("line", "is_weaker"),
+    ("line", "differs"),
     [
         ("synchronous_standby_names = ''", True),
         ("", True),
         ("synchronous_standby_names = '*'", True),
+        ("synchronous_standby_names = 'ANY 1 (a)'", True),
+        ("synchronous_standby_names = 'ANY 2 (a, b)'", True),
         ("synchronous_standby_names = 'ANY 1 (b, a)'", False),
     ],
 )
-def test_a_primary_that_promises_less_than_its_monitor_relies_on_cannot_pass(line, is_weaker):
+def test_a_primary_whose_standbys_differ_from_its_monitors_cannot_pass(line, differs):
     primary = [{"nodename": NODES["db2"], "value": "'ANY 1 (a, b)'"}]
     Path(SETTINGS).write_text(json.dumps(json.loads(Path(SETTINGS).read_text()) | {"primary": primary}))
     Path(f"db2/{DATA}/postgresql.auto.conf").write_text(line + "\n")
     errors = [item.rule for item in review_files(["."]) if item.severity == "error"]
-    assert errors == ["standby-names-overridden"] * is_weaker
-    assert any(own.decisive for own in read_stack(["."]).differences) == is_weaker
+    assert errors == ["standby-names-overridden"] * differs
+    assert any(own.decisive for own in read_stack(["."]).differences) == differs
 
 
 @pytest.mark.parametrize("rewound", [[], ["db2"]])

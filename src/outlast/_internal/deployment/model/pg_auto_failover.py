@@ -267,20 +267,28 @@ class FormationSettings:
                 values.append((PRIORITY, node, wanted.priority(node)))
         return [set_arguments(self.name, *value) for value in values]
 
-    def weakened_standby_names(self, keepers: Sequence[AutoctlNode]) -> FileSetting | None:
-        """Return the primary's ``synchronous_standby_names`` if it promises less than the monitor relies on.
+    def primary_among(self, keepers: Sequence[AutoctlNode]) -> AutoctlNode:
+        """Return the node that the settings list as the primary, or else the first."""
+        return next((node for node in keepers if self.at(STANDBY_NAMES, node.name)), keepers[0])
+
+    def overridden_standby_names(self, keepers: Sequence[AutoctlNode]) -> FileSetting | None:
+        """Return the primary's ``synchronous_standby_names`` if it is not what the formation's settings give.
 
         A keeper sets it only when its state changes, so an edit by hand lasts until the next failover.
         """
-        primary = next((node for node in keepers if self.at(STANDBY_NAMES, node.name)), keepers[0])
+        primary = self.primary_among(keepers)
         host, path = primary.service.host, f"{primary.pgdata}/{AUTO_CONF}"
         at = data_directory_files(host, primary.pgdata, "").parameters[STANDBY_NAMES]
         own = standby_names(at.text)
         if assigned := self.at(STANDBY_NAMES, primary.name):
             wanted = standby_names(assigned.text.strip("'"))
-            is_weaker = own.count < wanted.count or (wanted.count and set(own.names) - set(wanted.names))
-            return at if is_weaker and host.origin_of(path) else None
-        return at if at and not own.count and self.sync_under(primary.name) != "off" else None
+            differs = (own.count, set(own.names)) != (wanted.count, set(wanted.names))
+            return at if differs and host.origin_of(path) else None
+        if not at or self.sync_under(primary.name) == "off":
+            return None
+        standbys = [node for node in self.nodes if node != primary.name and self.is_in_quorum(node)]
+        lacks_one = "*" not in own.names and len(own.names) < len(standbys)
+        return at if lacks_one or own.count != max(1, self.number_sync_standbys) else None
 
     def sync_under(self, primary: str) -> Literal["off", "on", "quorum"]:
         """Return the value of ``sync`` in a cluster file that applies while a node is the primary."""

@@ -1,4 +1,4 @@
-"""Reviews where pg_autoctl puts a base backup. A lab rarely shows a mistake there, because rewinds come first."""
+"""Reviews how pg_autoctl takes a base backup. A lab rarely shows a mistake there, because rewinds come first."""
 
 from __future__ import annotations
 
@@ -42,3 +42,29 @@ def check_backup_directory(deployment: Deployment) -> Iterator[Problem]:
         elif not PurePosixPath(at.text).is_relative_to(PurePosixPath(node.pgdata).parent):
             words = {"relation": "may be on another file system than", "path": node.pgdata}
             yield Problem(at, words, is_certain=False)
+
+
+@ReviewRule(
+    name="backup-rate-invalid",
+    title="pg_basebackup rejects pg_autoctl's maximum_backup_rate",
+    severity="error",
+    summary="maximum_backup_rate is {value}, which pg_basebackup rejects",
+    consequence="The node cannot be rebuilt if a rewind fails.",
+    correction="Use a rate from 32k to 1024M. Those are the only two units.",
+    source="PostgreSQL's pg_basebackup.c, parse_max_rate",
+    example=RuleExample(
+        cluster="pg_auto_failover",
+        files="db1/**/pg_autoctl.cfg",
+        bad="[replication]\nmaximum_backup_rate = 100MB",
+        good="[replication]\nmaximum_backup_rate = 100M",
+        replaces="[replication]",
+    ),
+)
+def check_backup_rate(deployment: Deployment) -> Iterator[Problem]:
+    """Report a rate with another unit, or outside the range. pg_autoctl passes it on unchecked."""
+    for node in deployment.keepers:
+        at = node["replication.maximum_backup_rate"]
+        rate = re.fullmatch(r"([0-9]*\.?[0-9]+)\s*([kM]?)", at.text)
+        kilobytes = float(rate[1]) * (1024 if rate[2] == "M" else 1) if rate else 0
+        if at.text and not 32 <= kilobytes <= 1024 * 1024:
+            yield Problem(at)
