@@ -11,6 +11,7 @@ from outlast._internal.base.config.importers.base import Source
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.formats.pg_autoctl import read_autoctl_config, with_autoctl_option
 from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.pg_autoctl_values import MONITOR_DEFAULTS
 from outlast._internal.deployment.stack.clusters import find_clusters
 from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.places.as_written.reading.reader import describe, read_stack
@@ -132,10 +133,25 @@ def test_a_backup_directory_that_holds_the_archive_is_an_error():
     assert [(item.file, item.severity) for item in found] == [(f"db1/{CONFIG}", "error")]
 
 
-def test_a_backup_directory_far_from_the_data_is_a_warning():
+def test_a_backup_directory_far_from_the_data_is_a_warning_and_prevents_a_pass():
     edit(f"db1/{CONFIG}", "/var/lib/postgresql/backup/node_1", "/mnt/backups")
     found = [item for item in review_files(["."]) if item.rule == "backup-directory-in-use"]
     assert [(item.file, item.severity) for item in found] == [(f"db1/{CONFIG}", "warning")]
+    assert [own.file for own in read_stack(["."]).differences if own.decisive] == [f"db1/{CONFIG}"]
+
+
+def test_the_only_standby_in_the_quorum_stays_away_until_the_monitor_lets_the_primary_commit_alone():
+    settings = json.loads(Path(SETTINGS).read_text())
+    settings["formation"][0]["value"] = "0"
+    settings["nodes"][1]["value"] = "false"
+    Path(SETTINGS).write_text(json.dumps(settings))
+    spec = ClusterSpec(**describe(["."]))
+    drills = {failure.drill.name: failure.drill for failure in system(spec.system).failures(spec)}
+
+    shutdown, power_off = drills["standby-then-primary"].timeline
+
+    assert shutdown.on == "db3"
+    assert power_off.at_s - shutdown.at_s > MONITOR_DEFAULTS["node_considered_unhealthy_timeout"] / 1000
 
 
 def test_a_working_directory_that_the_files_do_not_show_is_listed():

@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
+from pathlib import PurePosixPath
 from typing import Final, Literal
 from urllib.parse import unquote
 
@@ -86,6 +87,12 @@ class AutoctlNode:
     def pgdata(self) -> str:
         """PostgreSQL's data directory."""
         return self["postgresql.pgdata"].text.rstrip("/")
+
+    @property
+    def has_distant_backups(self) -> bool:
+        """Whether ``backup_directory`` is not beside pgdata. A rebuild fails if it is on another file system."""
+        directory = PurePosixPath(self["replication.backup_directory"].text)
+        return directory.is_absolute() and not directory.is_relative_to(PurePosixPath(self.pgdata).parent)
 
     @property
     def port(self) -> int:

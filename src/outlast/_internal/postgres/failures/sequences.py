@@ -32,12 +32,15 @@ def sequence(catalog: ClusterCatalog, name: str, title: str, steps: Sequence[Ste
 def standby_then_primary(catalog: ClusterCatalog, name: str, title: str) -> FailureMode:
     """Return a failure in which the primary loses power while a standby is shut down.
 
-    The standby returns first, and lacks the last writes. Its shutdown is clean, so that the primary notices at once
-    and stops waiting for the standby to confirm commits.
+    The standby returns first, and lacks the last writes. Its shutdown is clean, so that Patroni notices at once and
+    stops waiting for the standby to confirm commits. Another manager needs its timeouts for that.
     """
     is_awaited = catalog.mode.waits and not catalog.mode.is_quorum
     standby = "sync-standby" if is_awaited else catalog.candidates()[0]
     away_s = _moved_on_s(catalog)
+    if not catalog.loop_s and catalog.standby_loss_stalls():
+        standby = catalog.awaited_standby()
+        away_s += catalog.failover_s
     steps = [
         step("stop_all_start_all", standby, away_s + _DARK_S, dcs=False),
         step("host_power_off", catalog.spec.primary().name, catalog.takeover_s(), START_S + away_s),

@@ -101,6 +101,11 @@ class KeeperFailures(FailureCatalog):
             "The primary fails while the monitor is down",
             "only the monitor can start a failover, so writes stop until the primary or the monitor recovers",
         )
+        if self.mode.waits and len(self.standbys) > 1 and not settings.number_sync_standbys(self.spec):
+            yield UntestedItem(
+                "The primary fails after all its standbys were away",
+                "with number_sync_standbys 0, that can lose commits (outlast drill failover-from-wait-primary)",
+            )
 
 
 class KeeperRemedies(RemedyCatalog):
@@ -111,13 +116,16 @@ class KeeperRemedies(RemedyCatalog):
 
         Equal priorities are not proposed if the only problem was a slow failover.
         """
-        if self.symptom.drill.name != _CANDIDATE_BEHIND or self.symptom.kind is FindingKind.SLOW_RECOVERY:
+        had_to_fetch = "old-timeline" in self.symptom.causes
+        is_behind = had_to_fetch or self.symptom.drill.name == _CANDIDATE_BEHIND
+        if not is_behind or self.symptom.kind is FindingKind.SLOW_RECOVERY:
             return super().remedies()
         priorities = list(map(settings.priority, self.spec.nodes))
         top = max(priorities)
         equal = {f"nodes.{index}.priority": top for index, own in enumerate(priorities) if 0 < own < top}
         cost = "The standby with the most WAL is promoted, instead of the one that you prefer."
-        return (*self._legal([Remedy(equal, cost)]), *super().remedies())
+        others = () if had_to_fetch else super().remedies()  # no timeout repairs that promotion
+        return (*self._legal([Remedy(equal, cost)] if equal else []), *others)
 
     def _against_stalls(self) -> Iterator[Remedy]:
         """Yield no remedy for stalled commits, because any standby can already acknowledge a commit."""

@@ -261,7 +261,7 @@ rules:
     when:
       - {log: postgresql, match: 'recovery ended before configured recovery target was reached'}
     remedy:
-      - text: Give all candidates the same priority, so that the standby with the most WAL is promoted.
+      - text: Give all nodes the same priority, even those that have 0, so that the standby with the most WAL is promoted.
         risk: You no longer choose which standby takes over.
     permanent: true
 

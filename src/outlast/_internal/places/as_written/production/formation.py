@@ -78,6 +78,12 @@ def complete_formation(stack: Stack) -> None:
         yours = "the primary's synchronous_standby_names differs from the formation's"
         stack.differ(at.file, yours, "pg_autoctl sets the formation's value in the lab", line=at.line)
     for node in deployment.keepers:
+        if node.has_distant_backups:
+            at = node["replication.backup_directory"]
+            yours = "backup_directory may be on another file system than pgdata"
+            stack.differ(
+                at.file, yours, "the lab has one file system, so a rebuild works there", line=at.line
+            )
         slot = node.server.parameters["primary_slot_name"]
         if slot.file.endswith("postgresql.auto.conf") and slot.text.startswith("pgautofailover_standby_"):
             yours = f"primary_slot_name is fixed to {slot.text}, which overrides pg_autoctl's choice"

@@ -64,6 +64,9 @@ class StackFailures(FailureCatalog):
             mode = replace(stated_mode(spec), parameters=mode.parameters)
             if self._has_patroni and mode.is_quorum:
                 mode = replace(mode, is_strict=dynamic.is_strict)
+        self._voters = _quorum_standbys(Deployment.of(stack))
+        if self._voters:
+            mode = replace(mode, standbys=len(self._voters))
         self.move = "failover" if self._has_patroni and mode.is_synchronous else "switchover"
         super().__init__(spec, mode)
         self._services = ServiceFailures(self, stack, self._loop_s + self._retry_s)
@@ -83,9 +86,7 @@ class StackFailures(FailureCatalog):
 
     def awaited_standby(self) -> str:
         """Prefer a standby that is in pg_auto_failover's replication quorum."""
-        deployment = Deployment.of(stack_of(self.spec))
-        voters = (node for node in deployment.keepers[1:] if deployment.formation.is_in_quorum(node.name))
-        return next((node.settings.host for node in voters), super().awaited_standby())
+        return self._voters[0] if self._voters else super().awaited_standby()
 
     def steering(self) -> Steering:
         return "detach" if self._facts["manager"] == "pgpool" else self._manager_catalog.steering()
@@ -308,3 +309,10 @@ class StackFailures(FailureCatalog):
                 "Mistakes in file ownership, sudo rules, SSH keys, certificates and firewalls",
                 "the lab's hosts allow everything; outlast collect checks these on yours",
             )
+
+
+def _quorum_standbys(deployment: Deployment) -> list[str]:
+    """Return the hosts of the standbys in pg_auto_failover's replication quorum."""
+    return [
+        node.settings.host for node in deployment.keepers[1:] if deployment.formation.is_in_quorum(node.name)
+    ]

@@ -16,8 +16,9 @@ from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
     severity="error",
     summary="backup_directory {relation} {path}",
     usual_words={"relation": "overlaps"},
-    consequence="To rebuild the node, pg_autoctl empties that directory, deletes pgdata, and renames one to the other.",
-    correction="Use a directory of its own, beside pgdata and on the same file system.",
+    consequence="pg_autoctl empties that directory at each start and reload. To rebuild the node, it deletes pgdata "
+    "and renames that directory, which fails across file systems.",
+    correction="Use a new, empty directory, beside pgdata and on the same file system.",
     source="pg_auto_failover's pgctl.c, pg_basebackup",
     example=RuleExample(
         cluster="pg_auto_failover",
@@ -39,7 +40,7 @@ def check_backup_directory(deployment: Deployment) -> Iterator[Problem]:
             yield Problem(at, {"path": node.pgdata})
         elif erased:
             yield Problem(at, {"path": erased[0]})
-        elif not PurePosixPath(at.text).is_relative_to(PurePosixPath(node.pgdata).parent):
+        elif node.has_distant_backups:
             words = {"relation": "may be on another file system than", "path": node.pgdata}
             yield Problem(at, words, is_certain=False)
 
