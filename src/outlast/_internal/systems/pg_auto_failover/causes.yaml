@@ -89,7 +89,7 @@ rules:
   - id: waiting-for-primary
     explains: [outage, no-failover]
     cause: >-
-      {node} failed in the middle of a change of state, so the monitor did not count it as the primary, and waited for
+      {node} changed its state while it was failing, so the monitor no longer counted it as the primary, and waited for
       it to report its WAL position.
     when:
       - {log: postgresql, node: monitor, lasting: true, match: 'Skipping candidate node \d+ "(?P<node>[^"]+)" \S+ which is unhealthy'}

@@ -20,7 +20,7 @@ from outlast._internal.lab.interfaces.hooks import FailsBack
 from outlast._internal.lab.interfaces.kept_probes import keeping_probes
 from outlast._internal.lab.interfaces.tour import HasRunbook, HasVirtualAddresses, WritesMarkers
 from outlast._internal.lab.interfaces.wait import Unmet
-from outlast._internal.results.checkers.overload import outage_grace_s
+from outlast._internal.results.checkers.overload import outage_grace_s, too_busy
 from outlast._internal.results.history.coverage import FOLLOWS, TAKES_OVER, HostDuty, hands_over, serves
 
 _PAUSE_S_MIN: Final = 0.05
@@ -110,6 +110,10 @@ class StepProofs:
         late_s = seconds_between(until_ns, now_ns())
         lateness, faults = self._subject.watch.lateness(), tuple(self.faults.records)
         return late_s >= 0 and late_s >= outage_grace_s(lateness, faults, since_ns, until_ns)
+
+    def overload(self, since_ns: int) -> str:
+        """Return why this machine has been too busy since then for a result that depends on timing, or ""."""
+        return too_busy(self._subject.watch.lateness(), tuple(self.faults.records), since_ns, now_ns())
 
     async def primary(self) -> str:
         primary = (await self.cluster.view()).primary

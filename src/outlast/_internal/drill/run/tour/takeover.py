@@ -60,6 +60,8 @@ async def switch_over(proofs: StepProofs, primary: str, node: str) -> float:
         raise StepEndedError(f"{node} could not be made the primary") from error
     if (promoted := await proofs.primary()) != node:
         reason = f"{promoted} took over in a switchover that was meant for {node}"
+        if overload := proofs.overload(since_ns):  # a manager skips a node that misses a health check
+            raise StepEndedError(f"{reason}, but {overload}")
         await proofs.fail_with_log(node, TAKES_OVER, reason, since_ns)
         raise StepEndedError(f"{node} could not be made the primary")
     downtime_s = await proofs.downtime_s(since_ns)
