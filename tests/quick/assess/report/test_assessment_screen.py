@@ -128,7 +128,7 @@ def test_a_pass_says_what_the_lab_did_for_the_cluster():
 def test_a_brief_failure_shows_the_recovery_after_the_healing():
     assessment = replace(PASSING, tested=(replace(SWITCHOVER, outage_s=48.0, recovery_s=8.0),))
     assert "the longest recovery took 8.0 s" in answer(assessment)
-    assert "8.0 s*\n* The fault is healed on time" in summary(assessment)
+    assert "8.0 s*\n* Counted from when Outlast healed" in summary(assessment)
     assert "48.0 s (8.0 s after healing)" in html(assessment).replace("\N{NO-BREAK SPACE}", " ")
 
 

@@ -60,7 +60,8 @@ def add_summary_table(out: Lines, assessment: Assessment, rows_max: int) -> None
         *singles[:rows_max],
     ]
     if hidden := len(singles[rows_max:]):
-        table.append([(f"{hidden} more: see the report", "yellow"), _EMPTY, _EMPTY, _EMPTY])
+        failed = sum(row.failed for row in notable[rows_max:])
+        table.append([(f"{hidden} more ({failed} failed): see the report", "yellow"), _EMPTY, _EMPTY, _EMPTY])
     if passed:
         table.append(_collapsed([row.failure for row in passed], assessment, guesses, are_all=not notable))
     out.line()

@@ -17,7 +17,7 @@ from outlast._internal.assess.report.wording import assignments, count, seconds
 from outlast._internal.results.history.assessment import Assessment, FindingKind, TestedFailure, TriedRemedy
 from outlast._internal.results.history.review import REVIEW_KEY
 
-AFTER_HEALING: Final = "The fault is healed on time, and this counts from then."
+AFTER_HEALING: Final = "Counted from when Outlast healed the fault."
 """The footnote for a recovery time that is marked with an asterisk."""
 
 
@@ -33,10 +33,13 @@ def change_text(remedy: TriedRemedy) -> str:
 
 def cell_with_fix(assessment: Assessment, name: str) -> RecoveryCell:
     """Return a table cell with the named failure's data loss and downtime after the recommended change."""
-    cell = result_cell(
-        next((failure for failure in assessment.tested_with_fix if failure.name == name), None)
-    )
-    if cell.met and name in setbacks(assessment):
+    after = next((failure for failure in assessment.tested_with_fix if failure.name == name), None)
+    cell = result_cell(after)
+    if after and cell.met and name in setbacks(assessment):
+        if (
+            after.recovery_s is not None and after.outage_s is not None
+        ):  # it is the whole outage that got worse
+            return RecoveryCell(f"{cell.text} [worse: {seconds(after.outage_s)} in all]", cell.met)
         return RecoveryCell(f"{cell.text} [worse]", cell.met)
     return cell
 
