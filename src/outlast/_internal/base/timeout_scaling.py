@@ -40,6 +40,11 @@ Measurements with CPython 3.11 to 3.13 gave 0.6 to 1.2 ms.
 @cache
 def factor() -> float:
     """Return the factor, from 1 to ``FACTOR_MAX``, by which this process multiplies its timeouts."""
+    return current_factor()
+
+
+def current_factor() -> float:
+    """Measure the factor again, for a process that runs long enough for the machine's load to change."""
     with contextlib.suppress(ValueError):
         given = float(os.environ.get(VARIABLE, ""))
         if math.isfinite(given):

@@ -131,6 +131,7 @@ class PrometheusService(_HttpService):
     """Prometheus, with the built-in alerting rules."""
 
     kind = "prometheus"
+    purpose = "metrics"
     monitors = True
     ports: Mapping[str, int] = {"": prometheus.PORT}
     processes: tuple[str, ...] = (prometheus.PROCESS,)
@@ -152,6 +153,7 @@ class AlertmanagerService(_HttpService):
     """Alertmanager, which sends every alert to the exporter."""
 
     kind = "alertmanager"
+    purpose = "alerts"
     monitors = True
     ports: Mapping[str, int] = {"": alertmanager.PORT}
     processes: tuple[str, ...] = (alertmanager.PROCESS,)
@@ -168,6 +170,7 @@ class GrafanaService(_HttpService):
     """The dashboards. Grafana serves them if it is installed, and otherwise Outlast's own page does."""
 
     kind = "grafana"
+    purpose = "dashboards"
     ports: Mapping[str, int] = {"": grafana.PORT}
     processes: tuple[str, ...] = (grafana.PROGRAM,)
     logs: Mapping[str, str] = {"grafana": grafana.LOG}

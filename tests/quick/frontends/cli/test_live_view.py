@@ -28,7 +28,7 @@ class FakeCluster:
     """One node, whose state the test sets."""
 
     def __init__(self, folder: Path) -> None:
-        self.lab: Any = SimpleNamespace(name="lab", folder=folder)
+        self.lab: Any = SimpleNamespace(name="lab", folder=folder, hosts={})
         self.spec = load_cluster("patroni", ["profile=fast"])
         self.shown = ClusterView(True, "n1", (NODE,))
 

@@ -4,7 +4,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
+
+from outlast._internal.base.config import load_cluster
 from outlast._internal.frontends.cli.lab.node_lines import node_rows
+from outlast._internal.lab.clusters.changed_timeouts import changed_timeouts
 from outlast._internal.lab.interfaces.base import NodeView, Role
 
 PRIMARY = NodeView("n1", Role.PRIMARY, "10.0.0.1", 5432, None, "running", True, timeline=1)
@@ -36,3 +40,18 @@ def test_a_standbys_lags_and_slot_are_shown() -> None:
 
 def test_an_empty_column_is_left_out() -> None:
     assert node_rows([PRIMARY])[0] == ("node", "role", "state", "timeline", "address")
+
+
+@pytest.mark.parametrize("profile", ["default", "fast"])
+@pytest.mark.parametrize(
+    ("system", "name"),
+    [
+        ("patroni", "ttl"),
+        ("pg_auto_failover", "network_partition_timeout"),
+        ("pgpool", "health_check_period"),
+        ("repmgr", "reconnect_attempts"),
+    ],
+)
+def test_only_timeouts_that_differ_from_the_profile_are_named(system: str, name: str, profile: str) -> None:
+    assert changed_timeouts(load_cluster(system, [f"profile={profile}"])) == {}
+    assert changed_timeouts(load_cluster(system, [f"profile={profile}", f"{system}.{name}=77"])) == {name: 77}

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
 from dataclasses import replace
+from pathlib import Path
 from types import SimpleNamespace
 from typing import cast
 from unittest.mock import AsyncMock
@@ -10,6 +12,8 @@ from unittest.mock import AsyncMock
 import pytest
 
 from outlast._internal.base.config import load_cluster
+from outlast._internal.drill.faults import journal
+from outlast._internal.drill.faults.base import Injection
 from outlast._internal.frontends.web.lab_snapshot import LabSnapshot, NodeSnapshot, OpenFault, log_entries
 from outlast._internal.frontends.web.lab_watch import LabWatch, link_states
 from outlast._internal.lab.clusters import lookup
@@ -116,7 +120,7 @@ async def test_the_leader_of_a_system_without_postgresql_is_shown_as_its_primary
         for node, role in zip(spec.nodes, (other_role, Role.PRIMARY, Role.STANDBY), strict=True)
     ]
     view = ClusterView(nodes=tuple(nodes), primary=leader, ready=True)
-    lab = SimpleNamespace(published={})
+    lab = SimpleNamespace(published={}, hosts={})
     cluster = cast(Cluster, SimpleNamespace(spec=spec, lab=lab, view=AsyncMock(return_value=view)))
     # The poller returns when the members change.
     monkeypatch.setattr(lookup, "attach", lambda *_: SimpleNamespace(spec=load_cluster("streaming"), lab=lab))
@@ -124,3 +128,30 @@ async def test_the_leader_of_a_system_without_postgresql_is_shown_as_its_primary
     watch._begin(cluster)
     await watch._poll_members(cluster)
     assert (watch.scene.primary, watch.scene.trouble) == (leader, trouble)
+
+
+def test_a_late_primary_is_neither_missing_nor_part_of_a_split_brain() -> None:
+    late = LAB.with_node(replace(LAB.nodes[0], is_late=True))
+    assert told(LAB, late) == []
+    replaced = late.with_node(NodeSnapshot("n2", "primary", timeline=2))
+    assert told(late, replaced) == ["n2 is now the primary on timeline 2"]
+
+
+async def test_reading_the_links_does_not_undo_another_pollers_change(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster = cast(Cluster, SimpleNamespace(lab=SimpleNamespace(folder=tmp_path)))
+    journal.note(cluster.lab, Injection("stop_all_start_all", ("n1",)))
+    watch = LabWatch("lab", lambda *_: None)
+    has_read = asyncio.Event()
+
+    async def links(_cluster: Cluster) -> tuple[()]:
+        watch.scene = replace(watch.scene, nodes=LAB.nodes)
+        has_read.set()
+        return ()
+
+    monkeypatch.setattr(watch, "_links", links)
+    poller = asyncio.create_task(watch._poll_faults(cluster))
+    await asyncio.wait_for(has_read.wait(), 10)
+    poller.cancel()
+    assert watch.scene.nodes == LAB.nodes

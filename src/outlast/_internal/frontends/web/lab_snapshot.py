@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass, field, replace
 from typing import Final
 
@@ -18,9 +18,11 @@ class NodeSnapshot:
     Attributes:
         role: For example ``primary``, ``standby``, ``read-only`` or ``dcs``. A node outside the DCS is ``silent`` if
             it is unreachable, and "" before the first probe.
-        state: The state that the cluster manager reports, or the replication state that the primary reports.
+        state: The state that the cluster manager reports, as in ``outlast status``.
         lag_bytes: The replication lag that the primary reports for this node, or None if it reports none.
         write_obstacle: Why the node is not writable although it is a primary, or "".
+        is_late: Whether an answer is overdue. The node's state is then not known, and the fields hold the last one.
+        may_be_primary: Whether the node was a primary when it fell silent, and is not known to be down.
     """
 
     name: str
@@ -32,6 +34,8 @@ class NodeSnapshot:
     lag_bytes: int | None = None
     sync: str = ""
     write_obstacle: str = ""
+    is_late: bool = False
+    may_be_primary: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,6 +61,25 @@ class OpenFault:
     targets: tuple[str, ...]
     key: str
 
+    @property
+    def label(self) -> str:
+        """The fault's name on a chart."""
+        targets = ", ".join(self.targets)
+        return f"stopped {targets}" if self.fault == _STOP else f"{self.fault} on {targets}"
+
+    def start_entry(self) -> LogEntry:
+        """Return the log entry for the injection."""
+        return LogEntry("fault", self.label if self.fault == _STOP else f"injected {self.label}")
+
+    def end_entry(self) -> LogEntry:
+        """Return the log entry for the healing."""
+        if self.fault == _STOP:
+            return LogEntry("heal", f"started {', '.join(self.targets)}")
+        return LogEntry("heal", f"healed {self.label}")
+
+
+_STOP: Final = "stop_all_start_all"
+"""The fault with which ``outlast stop`` is recorded."""
 
 _NOUNS: Final = {"read-only": "read-only replica"}
 _PHASES: Final = {
@@ -90,11 +113,24 @@ class LabSnapshot:
     links: tuple[LinkSnapshot, ...] = ()
     faults: tuple[OpenFault, ...] = ()
     run: Live | None = field(default=None)
+    changed_timeouts: Mapping[str, int] = field(default_factory=dict)
 
     def document(self) -> dict[str, JSON]:
         """Return the snapshot as a JSON object, including ``trouble``."""
         document: dict[str, JSON] = {**asdict(self), "trouble": self.trouble}
         return document
+
+    @property
+    def primaries(self) -> list[str]:
+        """The nodes that are known to be primaries now."""
+        return [node.name for node in self.nodes if node.role == "primary" and not node.is_late]
+
+    @property
+    def primary_trouble(self) -> str:
+        """What to report while no primary answers."""
+        if silent := [node.name for node in self.nodes if node.may_be_primary]:
+            return f"the primary is not known: {', '.join(silent)} did not answer in time"
+        return "the cluster has no primary"
 
     @property
     def trouble(self) -> str:
@@ -103,12 +139,12 @@ class LabSnapshot:
         The description uses the nodes' own roles first, because the nodes are polled more often than the cluster
         manager. The fallback is the cluster's health message in ``missing``.
         """
-        primaries = [node.name for node in self.nodes if node.role == "primary"]
+        primaries = self.primaries
         silent = [node.name for node in self.nodes if node.role == "silent"]
         if len(primaries) > 1:
             return f"split brain: {' and '.join(primaries)} accept writes"
-        if self.primary is None:
-            return "the cluster has no primary"
+        if self.primary is None and all(node.role for node in self.nodes):
+            return self.primary_trouble
         for node in self.nodes:
             if node.name == self.primary and node.write_obstacle:
                 return f"{node.name} is not writable: {node.write_obstacle}"
@@ -144,11 +180,11 @@ def log_entries(before: LabSnapshot, now: LabSnapshot) -> Iterator[LogEntry]:
     was = {node.name: node for node in before.nodes}
     for node in now.nodes:
         yield from _node_entries(was.get(node.name), node)
-    primaries = [node.name for node in now.nodes if node.role == "primary"]
-    if len(primaries) > 1 and len([node for node in before.nodes if node.role == "primary"]) < 2:
+    primaries = now.primaries
+    if len(primaries) > 1 and len(before.primaries) < 2:
         yield LogEntry("bad", f"split brain: {' and '.join(primaries)} accept writes")
     if now.primary is None and before.primary is not None:
-        yield LogEntry("bad", f"the cluster has no primary (the last one was {before.primary})")
+        yield LogEntry("bad", f"{now.primary_trouble} (the last one was {before.primary})")
     if now.lock != before.lock and UNKNOWN not in (now.lock, before.lock):
         change = (
             f"{now.lock} acquired the leader lock"
@@ -159,10 +195,10 @@ def log_entries(before: LabSnapshot, now: LabSnapshot) -> Iterator[LogEntry]:
     open_before, open_now = ({fault.key: fault for fault in scene.faults} for scene in (before, now))
     for key, fault in open_now.items():
         if key not in open_before:
-            yield LogEntry("fault", f"injected {fault.fault} on {', '.join(fault.targets)}")
+            yield fault.start_entry()
     for key, fault in open_before.items():
         if key not in open_now:
-            yield LogEntry("heal", f"healed {fault.fault} on {', '.join(fault.targets)}")
+            yield fault.end_entry()
     leaderless = now.primary is None and now.missing
     if now.missing and not before.missing and not leaderless:
         yield LogEntry("bad", now.missing)
@@ -227,12 +263,15 @@ class NodeFigures:
     rows_written: float
     rows_read: float
     scans: float
+    write_transactions: float = 0.0
 
 
 def figures(before: NodeSample, now: NodeSample, seconds: float) -> NodeFigures:
     """Return a node's activity between two samples that are ``seconds`` apart. A counter that was reset gives 0."""
 
     def rate(name: str) -> float:
+        if getattr(now, name) is None or getattr(before, name) is None:
+            return 0.0
         grown = int(getattr(now, name)) - int(getattr(before, name))
         return round(max(0, grown) / max(seconds, 1e-3), 1)
 
@@ -245,4 +284,5 @@ def figures(before: NodeSample, now: NodeSample, seconds: float) -> NodeFigures:
         rows_written=round(rate("inserted") + rate("updated") + rate("deleted"), 1),
         rows_read=rate("rows_read"),
         scans=rate("sequential_scans"),
+        write_transactions=rate("write_transactions"),
     )

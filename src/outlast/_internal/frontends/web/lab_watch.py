@@ -1,7 +1,7 @@
-"""Watches one lab for the web UI. It polls the roles three times a second, and the statistics once a second.
+"""Watches one lab for the web UI.
 
-One connection to each PostgreSQL server is kept open. The full cluster view, which includes the manager's state and
-the DCS members, costs more to read. The watcher reads that view only every few seconds, and whenever a role changes.
+Each PostgreSQL server is sampled twice a second, in the same way as by the exporter. The full cluster view, which
+``outlast status`` shows, costs more to read. The watcher reads it only every few seconds, and whenever a role changes.
 For other systems, such as etcd, the roles come from that view, which is then read about once a second.
 """
 
@@ -10,13 +10,14 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict, replace
+from functools import partial
 from typing import Final
 
-import psycopg
-
 from outlast._internal.base.clock import now_ns, seconds_between, wall_ms
+from outlast._internal.base.config.cluster import NodeSpec
+from outlast._internal.base.config.traits import traits_of
 from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import OutlastError
 from outlast._internal.drill.faults import journal
@@ -31,7 +32,9 @@ from outlast._internal.frontends.web.lab_snapshot import (
 )
 from outlast._internal.frontends.web.recorded import recorded, run_document
 from outlast._internal.lab.clusters import lookup
-from outlast._internal.lab.clusters.service_registry import service_views
+from outlast._internal.lab.clusters.changed_timeouts import changed_timeouts
+from outlast._internal.lab.clusters.shown_view import patient_view
+from outlast._internal.lab.hosts.base import Host
 from outlast._internal.lab.hosts.state import labs_folder
 from outlast._internal.lab.interfaces.base import (
     Cluster,
@@ -41,25 +44,25 @@ from outlast._internal.lab.interfaces.base import (
     NodeView,
     Role,
 )
+from outlast._internal.lab.interfaces.patience import Patience, silence_limit_s
 from outlast._internal.lab.interfaces.wait import stop_polling
 from outlast._internal.lab.net.base import Rule
-from outlast._internal.monitoring.exporter.sample import QUERY, NodeSample, sample_of
-from outlast._internal.postgres.servers.restricted_functions import allowed_rows
-from outlast._internal.postgres.servers.views import Connection, server_view, within
-from outlast._internal.postgres.servers.writable import WriteWatch
+from outlast._internal.monitoring.exporter.config import ExporterTarget
+from outlast._internal.monitoring.exporter.node_watch import PROBE_TIMEOUT_S, NodeWatch
+from outlast._internal.monitoring.exporter.sql_probe import KeptConnection
+from outlast._internal.monitoring.exporter.state import NodeSamples
+from outlast._internal.places.attached.guarded import ManagedCluster
+from outlast._internal.postgres.servers.settings import POSTGRES_PORT
 from outlast._internal.results.history.live import Live, read_live
 
 LOOK_S: Final = 0.33
-FIGURES_EVERY: Final = 3
-"""One in this many probes of a node also reads its statistics."""
-
+SAMPLE_S: Final = 0.5
 LOCK_S: Final = 0.5
 SLOW_S: Final = 10.0
 UNWHOLE_S: Final = 1.0
 """How often the full cluster view is read while the cluster is starting or unhealthy, to show a recovery promptly."""
 
 SOON_S: Final = 0.3
-LOOK_TIMEOUT_S: Final = 1.0
 FIGURES_KEPT: Final = 900
 """The number of chart points to keep. There is one point per second."""
 
@@ -85,8 +88,9 @@ class LabWatch:
         self.scene = LabSnapshot(name, "", "", "")
         self.figures: deque[JSON] = deque(maxlen=FIGURES_KEPT)
         self.events: deque[JSON] = deque(maxlen=LOG_ENTRIES_MAX)
-        self._samples: dict[str, tuple[int, NodeSample]] = {}
-        self._latest: dict[str, JSON] = {}
+        self._servers: dict[str, NodeSamples] = {}
+        self._view = ClusterView(False, None, ())
+        self._hosts: Mapping[str, Host] = {}
         self._hurry = asyncio.Event()
 
     async def run(self) -> None:
@@ -118,8 +122,16 @@ class LabWatch:
         spec = cluster.spec
         nodes = [NodeSnapshot(member.name, "", member.address) for member in spec.nodes]
         nodes += [NodeSnapshot(member.name, "dcs", member.address) for member in spec.dcs]
+        self._servers = {}
         self.scene = LabSnapshot(
-            self.name, spec.system, spec.profile, spec.sync, tuple(nodes), run=self.scene.run
+            self.name,
+            spec.system,
+            spec.profile,
+            spec.sync,
+            tuple(nodes),
+            faults=self.scene.faults,
+            run=self.scene.run,
+            changed_timeouts=changed_timeouts(spec),
         )
 
     async def _watch(self, cluster: Cluster) -> None:
@@ -131,8 +143,8 @@ class LabWatch:
             self._tick(),
         ]
         if isinstance(cluster, HasServers):
-            looks += [self._poll_node(cluster, node.name) for node in cluster.spec.nodes]
-        if isinstance(cluster, HasLeaderRecord):
+            looks += [self._poll_node(cluster, node) for node in cluster.spec.nodes]
+        if isinstance(cluster, HasLeaderRecord) and _has_lock(cluster):
             looks.append(self._poll_lock(cluster))
         tasks = [asyncio.create_task(look) for look in looks]
         try:
@@ -155,8 +167,8 @@ class LabWatch:
             self._hurry.set()
         self._send("scene", now.document())
 
-    def _say(self, entry: LogEntry) -> None:
-        event: JSON = {"at_ms": wall_ms(), **asdict(entry)}
+    def _say(self, entry: LogEntry, at_ms: int | None = None) -> None:
+        event: JSON = {"at_ms": at_ms or wall_ms(), **asdict(entry)}
         self.events.append(event)
         self._send("event", event)
 
@@ -165,79 +177,59 @@ class LabWatch:
 
     # Pollers
 
-    async def _poll_node(self, cluster: Cluster, name: str) -> None:
+    async def _poll_node(self, cluster: Cluster, node: NodeSpec) -> None:
         assert isinstance(cluster, HasServers)
-        mine = next(node for node in cluster.spec.nodes if node.name == name)
-        as_standby = str(Role.READ_ONLY if mine.role == "read-only" else Role.STANDBY)
-        while True:
-            connection: Connection | None = None
-            try:
-                async with asyncio.timeout(2 * LOOK_TIMEOUT_S):
-                    connection = await cluster.connect(
-                        name, database=cluster.spec.database, timeout_s=LOOK_TIMEOUT_S
-                    )
-                await self._follow(connection, name, as_standby, WriteWatch(cluster.spec.user))
-            except (psycopg.Error, OSError, TimeoutError, OutlastError):
-                self._samples.pop(name, None)
-                self._latest.pop(name, None)
-                self._lose(name)
-            finally:
-                if connection is not None:
-                    connection.pgconn.finish()  # close without waiting, because the server may be gone
-            await asyncio.sleep(LOOK_S)
+        spec = cluster.spec
+        # An address that several servers share does not identify a standby.
+        is_shared = sum(other.address == node.address for other in spec.nodes) > 1
+        server = NodeSamples(ExporterTarget(node.name, "" if is_shared else node.address, POSTGRES_PORT))
+        self._servers[node.name] = server
+        connect = partial(cluster.connect, node.name, database=spec.database, timeout_s=PROBE_TIMEOUT_S)
 
-    def _lose(self, name: str) -> None:
-        """Mark a node as unreachable. If it was the primary, the lag of the other nodes becomes unknown."""
-        led = name == self.scene.primary
-        lost = replace(self._node(name), role="silent", state="unreachable", healthy=False, lag_bytes=None)
-        now = self.scene.with_node(lost)
-        if led:
-            now = replace(now, nodes=tuple(replace(node, lag_bytes=None) for node in now.nodes))
-        self._show(now)
+        def limit_s() -> float:
+            return 0.0 if self._is_off(node.name) else silence_limit_s()
 
-    async def _follow(self, connection: Connection, name: str, as_standby: str, writes: WriteWatch) -> None:
-        looks = 0
-        while True:
-            if looks % FIGURES_EVERY == 0:
-                (row,) = await within(connection, allowed_rows(connection, QUERY), LOOK_TIMEOUT_S)
-                sample = sample_of(row)
-                self._take(name, sample)
-                in_recovery, timeline = sample.in_recovery, sample.timeline
-            else:
-                seen = await within(connection, server_view(connection), LOOK_TIMEOUT_S)
-                in_recovery, timeline = seen.in_recovery, 0 if seen.in_recovery else seen.timeline
-            role = as_standby if in_recovery else str(Role.PRIMARY)
-            obstacle = (
-                "" if in_recovery else await within(connection, writes.sample(connection), LOOK_TIMEOUT_S)
+        watch = NodeWatch(
+            server, KeptConnection(connect), spec.user, partial(self._show_server, node), limit_s
+        )
+        await watch.run(partial(asyncio.sleep, SAMPLE_S))
+
+    def _is_off(self, name: str) -> bool:
+        return name in self._hosts and not self._hosts[name].is_on
+
+    def _show_server(self, spec: NodeSpec) -> None:
+        """Show the result of a server's latest probe."""
+        server = self._servers[spec.name]
+        was_standby = server.sample is not None and server.sample.in_recovery
+        may_be_primary = server.has_timed_out and not was_standby and not self._is_off(spec.name)
+        node = replace(self._node(spec.name), is_late=server.is_late, may_be_primary=may_be_primary)
+        if server.why:
+            node = replace(node, role="silent", state="unreachable", healthy=False)
+        elif server.sample is not None:
+            as_standby = Role.READ_ONLY if spec.role == "read-only" else Role.STANDBY
+            node = replace(
+                node,
+                role=str(as_standby if server.sample.in_recovery else Role.PRIMARY),
+                timeline=server.sample.timeline or node.timeline,  # only a streaming standby reports one
+                write_obstacle=server.write_obstacle,
             )
-            # A standby keeps its last timeline until a sample shows it streaming, because its control file lags.
-            node = self._node(name)
-            node = replace(node, role=role, timeline=timeline or node.timeline, write_obstacle=obstacle)
-            self._show(self.scene.with_node(node))
-            looks += 1
-            await asyncio.sleep(LOOK_S)
+        now = self.scene.with_node(node)
+        self._show(replace(now, nodes=tuple(self._with_replication(node, now.primary) for node in now.nodes)))
 
-    def _take(self, name: str, sample: NodeSample) -> None:
-        """Store a node's sample and update its rates. The primary's sample also updates the standbys' lag."""
-        at_ns = now_ns()
-        before = self._samples.get(name)
-        self._samples[name] = (at_ns, sample)
-        if before is not None:
-            self._latest[name] = asdict(figures(before[1], sample, seconds_between(before[0], at_ns)))
-        if not sample.in_recovery and name == self.scene.primary:
-            said = {standby.name: standby for standby in sample.standbys}
-            nodes = tuple(
-                replace(
-                    node,
-                    lag_bytes=said[node.name].lag_bytes,
-                    sync=said[node.name].sync,
-                    state=said[node.name].state,
-                )
-                if node.name in said
-                else replace(node, lag_bytes=None, sync="")
-                for node in self.scene.nodes
-            )
-            self._show(replace(self.scene, nodes=nodes))
+    def _with_replication(self, node: NodeSnapshot, primary: str | None) -> NodeSnapshot:
+        """Return a node with its current lag and synchronous state."""
+        source = self._servers[primary].sample if primary else None
+        server = self._servers.get(node.name)
+        if source is None or server is None or server.why or node.name == primary:
+            return replace(node, lag_bytes=None, sync="")
+        if row := source.standby(node.name, server.target.address):
+            return replace(node, lag_bytes=row.lag_bytes, sync=row.sync)
+        # The full view also knows cascading standbys, and those that only their slot identifies.
+        seen = next((member for member in self._view.nodes if member.name == node.name), None)
+        is_streaming = server.sample is not None and server.sample.is_streaming
+        if seen is not None and is_streaming and self._view.primary == primary:
+            return replace(node, lag_bytes=seen.lag_bytes, sync=seen.sync or "")
+        return replace(node, lag_bytes=None, sync="")
 
     async def _poll_lock(self, cluster: HasLeaderRecord) -> None:
         while True:
@@ -248,26 +240,24 @@ class LabWatch:
             await asyncio.sleep(max(LOCK_S, 20 * seconds_between(start, now_ns())))
 
     async def _poll_faults(self, cluster: Cluster) -> None:
-        folder = cluster.lab.folder / journal.FOLDER
-        before: tuple[str, ...] = ()
+        with contextlib.suppress(OutlastError, OSError):
+            self._log_earlier_faults(cluster)
         while True:
-            names = tuple(sorted(path.name for path in folder.glob("*.json"))) if folder.is_dir() else ()
-            if names != before:
-                with contextlib.suppress(OutlastError, OSError):
-                    injections = [
-                        (entry.path.name, entry.injection) for entry in journal.entries(cluster.lab)
-                    ]
-                    faults = tuple(
-                        OpenFault(injection.fault, injection.targets, key) for key, injection in injections
-                    )
-                    links = await self._links(cluster) if names else ()
-                    self._show(replace(self.scene, faults=faults, links=links))
-                    before = names
-            elif names:
-                with contextlib.suppress(OutlastError, OSError):
-                    self._show(replace(self.scene, links=await self._links(cluster)))
-                await asyncio.sleep(LOOK_S)
+            with contextlib.suppress(OutlastError, OSError):
+                faults = tuple(map(_open_fault, journal.entries(cluster.lab)))
+                self._show(replace(self.scene, faults=faults))
+                # Await before reading ``self.scene``, because the other pollers change it meanwhile.
+                links = await self._links(cluster) if faults else ()
+                self._show(replace(self.scene, links=links))
             await asyncio.sleep(LOOK_S)
+
+    def _log_earlier_faults(self, cluster: Cluster) -> None:
+        """Log the faults that were injected before the lab was watched, each at its own time."""
+        for entry in reversed(journal.entries(cluster.lab)):
+            fault = _open_fault(entry)
+            if fault not in self.scene.faults:
+                self._say(fault.start_entry(), round(entry.path.stat().st_mtime * 1000))
+                self.scene = replace(self.scene, faults=(fault, *self.scene.faults))
 
     @staticmethod
     async def _links(cluster: Cluster) -> tuple[LinkSnapshot, ...]:
@@ -292,16 +282,21 @@ class LabWatch:
         members = _members_and_ports(cluster)
         has_servers = isinstance(cluster, HasServers)
         latest = cluster  # only a new attachment knows that another process has powered a host on
+        patience = Patience()
         while True:
             self._hurry.clear()
-            view, services = await asyncio.gather(cluster.view(), service_views(latest))
-            view = replace(view, nodes=(*view.nodes, *services))
+            self._hosts = latest.lab.hosts
+            # An attached cluster keeps its tunnels in the first attachment.
+            viewed = cluster if lookup.is_attached(self.name) else latest
+            view = self._view = await patient_view(viewed, patience, services=True)
             said = {node.name: node for node in view.nodes}
             nodes = []
             for node in (*self.scene.nodes, *_new_services(view, self.scene)):
                 seen = said.get(node.name)
                 if seen is not None:
                     node = replace(node, state=seen.state, healthy=seen.healthy, address=seen.address)
+                    if has_servers and node.role == "silent":
+                        node = replace(node, state="unreachable", healthy=False)
                     if not has_servers:
                         node = replace(node, role=_member_role(seen, view), timeline=seen.timeline or 0)
                 nodes.append(node)
@@ -318,18 +313,42 @@ class LabWatch:
 
     async def _tick(self) -> None:
         """Send a chart point every second."""
+        before: dict[str, NodeSamples] = {}
         while True:
             await asyncio.sleep(1.0)
             run = self.scene.run
+            now = {name: replace(server) for name, server in self._servers.items() if server.is_up}
             point: JSON = {
                 "at_ms": wall_ms(),
-                "nodes": dict(self._latest),
+                "nodes": _activity(before, now),
                 "lag": {node.name: node.lag_bytes for node in self.scene.nodes if node.lag_bytes is not None},
-                "faults": [f"{fault.fault} on {', '.join(fault.targets)}" for fault in self.scene.faults],
+                "faults": [fault.label for fault in self.scene.faults],
                 "run": None if run is None or not run.is_running else run_document(run, _published_ms(run)),
             }
+            before = now
             self.figures.append(point)
             self._send("figures", point)
+
+
+def _activity(before: Mapping[str, NodeSamples], now: Mapping[str, NodeSamples]) -> dict[str, JSON]:
+    """Return the chart figures of each server that has been sampled again since ``before``."""
+    activity: dict[str, JSON] = {}
+    for name, server in now.items():
+        earlier = before.get(name, server)
+        elapsed_s = seconds_between(earlier.sampled_ns, server.sampled_ns)
+        if earlier.sample and server.sample and elapsed_s > 0:
+            activity[name] = asdict(figures(earlier.sample, server.sample, elapsed_s))
+    return activity
+
+
+def _has_lock(cluster: Cluster) -> bool:
+    """Return whether the leader holds a lock in a DCS. A monitor also records a leader, but has no lock."""
+    manager = cluster.attached.manager if isinstance(cluster, ManagedCluster) else cluster.spec.system
+    return bool(cluster.spec.dcs or traits_of(manager).dcs)
+
+
+def _open_fault(entry: journal.Entry) -> OpenFault:
+    return OpenFault(entry.injection.fault, entry.injection.targets, entry.path.name)
 
 
 def _members_and_ports(cluster: Cluster) -> tuple[set[str], set[str]]:

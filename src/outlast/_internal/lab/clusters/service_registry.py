@@ -198,6 +198,7 @@ async def service_views(cluster: Cluster) -> tuple[NodeView, ...]:
             published.port if published else None,
             "running" if healthy else "unreachable",
             healthy,
+            purpose=kind.purpose,
         )
 
     members = [

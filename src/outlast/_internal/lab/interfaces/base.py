@@ -46,7 +46,7 @@ class NodeView:
     ``address`` and ``port`` are inside the lab, and ``published_port`` is on 127.0.0.1. ``state`` is the cluster
     manager's name for the state, such as ``streaming``. ``lsn`` is the log position (in bytes for PostgreSQL), and
     is None or 0 if it is unknown. For PostgreSQL, the lag fields and ``sync`` usually come from the primary's
-    pg_stat_replication. They are None if they are unknown.
+    pg_stat_replication. They are None if they are unknown. ``purpose`` tells apart services that share a role.
     """
 
     name: str
@@ -66,6 +66,7 @@ class NodeView:
     lag_bytes: int | None = None
     sync: str | None = None
     slot_active: bool | None = None
+    purpose: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,7 +105,7 @@ class ClusterView:
         ready: Whether the cluster is healthy.
         missing: Why the cluster is not healthy, or "" if it is.
         paused: Whether the cluster manager's automatic actions are paused.
-        writable: Whether a commit on the primary would succeed, or None if that was not checked.
+        writable: Whether a commit on the primary would succeed, or None if that is not known.
     """
 
     ready: bool

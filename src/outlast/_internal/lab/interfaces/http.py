@@ -22,6 +22,7 @@ from urllib.parse import urlsplit
 
 from outlast._internal.lab.hosts import certificates
 from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.interfaces.patience import probing
 
 HEAD_BYTES_MAX: Final = 64 << 10
 BODY_BYTES_MAX: Final = 256 << 20
@@ -193,16 +194,19 @@ async def request(
             connection.close()
         return answer
 
-    async with asyncio.timeout(timeout_s):
-        if idle and server in idle:
-            with contextlib.suppress(OSError):
-                return await ask(idle.pop(server))
-        if lab is None:
-            connection = await HttpConnection.open(*at)
-        else:
-            tls = certificates.context(lab.lab.folder) if isinstance(lab, Secured) else None
-            connection = await HttpConnection.over(await lab.dial(*at, timeout_s), f"{at[0]}:{at[1]}", tls)
-        return await ask(connection)
+    with probing(at[0], timeout_s) as allowed_s:
+        async with asyncio.timeout(allowed_s):
+            if idle and server in idle:
+                with contextlib.suppress(OSError):
+                    return await ask(idle.pop(server))
+            if lab is None:
+                connection = await HttpConnection.open(*at)
+            else:
+                tls = certificates.context(lab.lab.folder) if isinstance(lab, Secured) else None
+                connection = await HttpConnection.over(
+                    await lab.dial(*at, allowed_s), f"{at[0]}:{at[1]}", tls
+                )
+            return await ask(connection)
 
 
 async def fetch(

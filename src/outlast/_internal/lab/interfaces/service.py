@@ -22,6 +22,7 @@ class Service(MayBeUnavailable[ClusterSpec], ABC):
     Attributes:
         kind: The service's ``kind`` in a cluster file.
         role: The role that ``outlast status`` shows for the service.
+        purpose: A more exact word, which the table of nodes shows instead of the role.
         owner: The system that the service belongs to, or None if the service works with any system.
         ports: The ports that the service listens on, by purpose. The purpose "" is the main port. Each port is
             forwarded from this machine into the lab. The forwarded port is called NAME for the main port and
@@ -43,6 +44,7 @@ class Service(MayBeUnavailable[ClusterSpec], ABC):
 
     kind: str
     role: Role
+    purpose: str | None = None
     owner: str | None = None
     ports: Mapping[str, int] = {}
     processes: tuple[str, ...] = ()

@@ -85,8 +85,8 @@ def _up(state: LabSamples) -> list[tuple[NodeSamples, NodeSample]]:
 def _nodes(state: LabSamples) -> Iterator[Metric]:
     node = ("node",)
     all_nodes = state.nodes.values()
-    yield _gauge("outlast_node_up", "1 if the server responded to the last probe", node,
-                 (((node.target.name,), node.is_up) for node in all_nodes))  # fmt: skip
+    yield _gauge("outlast_node_up", "1 if the server responds, 0 if it is unreachable, absent while it is slow", node,
+                 (((node.target.name,), node.is_up) for node in all_nodes if not node.is_late))  # fmt: skip
     yield _counter("outlast_node_outages", "number of times the server became unreachable", node,
                    (((node.target.name,), node.downs) for node in all_nodes))  # fmt: skip
     yield _gauge("outlast_node_look_seconds", "duration of the last probe", node,
@@ -110,6 +110,8 @@ def _nodes(state: LabSamples) -> Iterator[Metric]:
     for name, field, about in _COUNTERS:
         yield _counter(f"outlast_node_{name}", about, node,
                        (((watched,), getattr(sample, field)) for watched, sample in up))  # fmt: skip
+    yield _counter("outlast_node_write_transactions", "transactions that wrote, which no probe does (primary only)",
+                   node, (((name,), sample.write_transactions) for name, sample in up))  # fmt: skip
 
 
 def _replication(state: LabSamples) -> Iterator[Metric]:
@@ -139,15 +141,15 @@ def _cluster(state: LabSamples) -> Iterator[Metric]:
     if not state.config.nodes:  # without PostgreSQL servers, there is no primary to report
         return
     none: tuple[str, ...] = ()
-    is_probed = all(node.sample or node.why for node in state.nodes.values())
+    writable = state.writable_count()
     yield _gauge(
         "outlast_writable_nodes",
         "number of nodes on which a commit would succeed",
         none,
-        [((), len(state.writable_nodes()))] if is_probed else [],
+        [((), writable)],
     )
     yield _gauge("outlast_failover_ready_nodes", "number of standbys that are ready to be promoted", none,
-                 [((), len(state.ready_for_failover()))])  # fmt: skip
+                 [((), state.ready_count())])  # fmt: skip
     yield _gauge("outlast_failover_candidates", "number of nodes that are eligible to become primary", none,
                  [((), len(state.config.candidates))])  # fmt: skip
     yield _counter("outlast_primary_changes", "number of times that another node has become writable", none,
@@ -157,7 +159,7 @@ def _cluster(state: LabSamples) -> Iterator[Metric]:
     # These metrics follow the primary. While there is none, they keep the last primary's values.
     followed = state.nodes[state.followed]
     yield _gauge("outlast_writable_up", "1 if the cluster has a writable primary", none,
-                 [((), state.writable is not None)])  # fmt: skip
+                 [((), None if writable is None else writable > 0)])  # fmt: skip
     yield _gauge("outlast_writable_node_info", "most recent writable primary, in the node label", ("node",),
                  [((state.last_writable or state.followed,), 1)])  # fmt: skip
     yield _gauge("outlast_writable_age_seconds", "time since the primary was last sampled", none,

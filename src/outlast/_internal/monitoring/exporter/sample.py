@@ -4,6 +4,9 @@ Active queries are classified as reads or writes by their first keyword in pg_st
 pg_monitor can see. Counters are summed over all databases, except table counters, which cover only the
 database that the exporter is connected to.
 
+PostgreSQL counts every probe as a commit, whether it comes from Outlast, a cluster manager or another exporter. The
+load charts therefore count transaction IDs, which only a transaction that writes is given.
+
 Source: PostgreSQL manual, "The Cumulative Statistics System".
 """
 
@@ -14,6 +17,10 @@ from typing import Any, Final
 
 from outlast._internal.postgres.servers.views import CURRENT_TIMELINE, LSN
 from outlast._internal.postgres.servers.wal_consumers import STANDBYS
+
+_IS_LOAD: Final = """state = 'active' AND usename <> 'outlast_monitor' AND application_name !~ '^(Patroni|repmgrd)'
+AND query !~ 'pg_stat_replication|synchronous_standby_names'"""
+"""SQL for whether a row of pg_stat_activity is an active query other than a probe."""
 
 QUERY: Final = f"""
 SELECT pg_is_in_recovery(),
@@ -28,9 +35,10 @@ SELECT pg_is_in_recovery(),
         FROM pg_replication_slots),
        backends.total, backends.reading, backends.writing, backends.idle_in_transaction,
        bases.inserted, bases.updated, bases.deleted, bases.committed, bases.rolled_back, tables.scans,
-       tables.rows_read, current_setting('max_connections')::int
+       tables.rows_read, current_setting('max_connections')::int,
+       CASE WHEN NOT pg_is_in_recovery() THEN txid_snapshot_xmax(txid_current_snapshot()) END
 FROM (SELECT count(*) AS total,
-             count(*) FILTER (WHERE state = 'active' AND query ~* '^\\s*(select|with|table|values|fetch|copy .* to)')
+             count(*) FILTER (WHERE {_IS_LOAD} AND query ~* '^\\s*(select|with|table|values|fetch|copy .* to)')
                AS reading,
              count(*) FILTER (WHERE state = 'active'
                               AND query ~* '^\\s*(insert|update|delete|merge|truncate|commit|end|copy .* from)')
@@ -73,6 +81,7 @@ class NodeSample:
     Attributes:
         timeline: The current timeline, or 0 on a standby that is not streaming.
         lsn: The write position on a primary, or the replay position on a standby, in bytes.
+        write_transactions: How many transactions and subtransactions have written, or None on a standby.
     """
 
     in_recovery: bool
@@ -93,6 +102,14 @@ class NodeSample:
     sequential_scans: int
     rows_read: int
     connections_max: int
+    write_transactions: int | None = None
+
+    def standby(self, name: str, address: str) -> StandbySample | None:
+        """Return a node's row in pg_stat_replication. Some managers choose their own application names."""
+        for row in self.standbys:
+            if row.name == name:
+                return row
+        return next((row for row in self.standbys if address and row.address == address), None)
 
 
 def sample_of(row: tuple[Any, ...]) -> NodeSample:

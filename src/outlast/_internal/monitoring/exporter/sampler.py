@@ -9,21 +9,16 @@ import asyncio
 import math
 from collections.abc import Awaitable, Callable
 from pathlib import Path
-from typing import Final
-
-import psycopg
 
 from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.base.units import NS_PER_S
+from outlast._internal.lab.interfaces.patience import SILENCE_S, Patience
 from outlast._internal.monitoring.exporter.config import ExporterConfig
-from outlast._internal.monitoring.exporter.probes import LOOK_TIMEOUT_S, StoreProbe, probes_of
-from outlast._internal.monitoring.exporter.sample import QUERY, sample_of
+from outlast._internal.monitoring.exporter.node_watch import NodeWatch
+from outlast._internal.monitoring.exporter.probes import StoreProbe, probes_of
 from outlast._internal.monitoring.exporter.sql_probe import SqlProbe
 from outlast._internal.monitoring.exporter.state import LabSamples, NodeSamples
-from outlast._internal.postgres.servers.writable import WriteWatch
 from outlast._internal.results.history.live import read_live
-
-WHY_CHARS_MAX: Final = 160
 
 
 class Sampler:
@@ -37,6 +32,7 @@ class Sampler:
         self.state = LabSamples(config)
         self._config = config
         self._folder = folder
+        self._patience = Patience()
         self._probes = probes_of(config.system)
         self._manager = self._probes.manager(config) if self._probes.manager else None
 
@@ -53,30 +49,17 @@ class Sampler:
 
     async def _watch(self, node: NodeSamples) -> None:
         """Probe one node at each interval, reusing the connection until it fails."""
-        config, options = self._config, f"-c statement_timeout={int(LOOK_TIMEOUT_S * 1000)}"
+        config, options = self._config, f"-c statement_timeout={int(SILENCE_S * 1000)}"
         probe = SqlProbe(
             node.target, dbname=config.database, user=config.user, passfile=config.passfile, options=options
         )
-        writes = WriteWatch(config.balancer_user)
-        while True:
-            await self._next_round()
-            start = now_ns()
-            try:
-                (row,) = await probe.rows(QUERY)
-                sample = sample_of(row)
-                node.write_obstacle = "" if sample.in_recovery else await probe.ask(writes.sample)
-                node.sample, node.sampled_ns = sample, now_ns()
-                node.is_up, node.why = True, ""
-            except (psycopg.Error, OSError, TimeoutError) as error:
-                node.downs += node.is_up
-                node.is_up = False
-                node.why = (str(error).strip().splitlines() or ["timed out"])[0][:WHY_CHARS_MAX]
-            node.took_s = seconds_between(start, now_ns())
-            self.state.follow(now_ns())
+        watch = NodeWatch(node, probe, config.balancer_user, lambda: self.state.follow(now_ns()))
+        await watch.run(self._next_round)
 
     async def _probe_managers(self) -> None:
         assert self._manager is not None
-        self.state.managers = await self._manager.sample()
+        with self._patience.round(SILENCE_S):
+            self.state.managers = await self._manager.sample()
 
     async def _probe_store(self, look: StoreProbe) -> None:
         self.state.store = await look(self._config.dcs)

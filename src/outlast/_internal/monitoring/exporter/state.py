@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -30,7 +30,9 @@ class NodeSamples:
     """The probe results for one server.
 
     Attributes:
-        is_up: Whether the last probe succeeded.
+        is_up: Whether ``sample`` is the server's current state.
+        is_late: Whether an answer is overdue, so that the server is not known to be either up or down.
+        has_timed_out: Whether the last probe failed without any answer, not even a refusal.
         sample: The last successful sample, which is kept while the server is down.
         why: The first line of the last probe's error, or "".
         write_obstacle: Why the server is not writable although it is a primary, or "".
@@ -44,6 +46,8 @@ class NodeSamples:
     why: str = ""
     downs: int = 0
     write_obstacle: str = ""
+    is_late: bool = False
+    has_timed_out: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -132,6 +136,24 @@ class LabSamples:
         """Return the primaries on which a commit would succeed."""
         return [node for node in self.primaries() if not node.write_obstacle]
 
+    def writable_count(self) -> int | None:
+        """Return the number of writable nodes, or None if the only one may be a node that has yet to answer."""
+        if writable := self.writable_nodes():
+            return len(writable)
+        for node in self.nodes.values():
+            if node.sample is None:
+                if not node.why:
+                    return None
+            elif node.is_late and not node.sample.in_recovery and not node.write_obstacle:
+                return None
+        return 0
+
+    def ready_count(self) -> int | None:
+        """Return the number of standbys that could be promoted, or None if only a late one might be."""
+        if ready := self.ready_for_failover():
+            return len(ready)
+        return None if any(self.nodes[name].is_late for name in self.config.candidates) else 0
+
     def primaries(self) -> list[NodeSamples]:
         """Return the nodes that are not in recovery, sorted by timeline and then WAL position, highest first."""
         primaries = [
@@ -200,9 +222,7 @@ class LabSamples:
         primary = self.nodes[self.primary].sample if self.primary else None
         if primary is None:
             return None
-        address = self.nodes[node].target.address
-        rows: Sequence[StandbySample] = primary.standbys
-        return next((row for row in rows if row.address == address or row.name == node), None)
+        return primary.standby(node, self.nodes[node].target.address)
 
     def ready_for_failover(self) -> list[str]:
         """Return the standbys that could be promoted now.

@@ -18,6 +18,7 @@ from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
 from outlast._internal.base.units import NS_PER_S, parse_lsn
 from outlast._internal.lab.interfaces.base import Cluster, ClusterView, NodeView, Role
 from outlast._internal.lab.interfaces.kept_probes import probe
+from outlast._internal.lab.interfaces.patience import probing
 from outlast._internal.lab.interfaces.probes import ObservationSink
 from outlast._internal.lab.interfaces.safety import ConfinesLoad
 from outlast._internal.postgres.servers import views
@@ -109,7 +110,8 @@ class ProbedServers(ABC):
         """
 
         async def connect() -> Connection:
-            connection = await self.connect(node, timeout_s=LOOK_TIMEOUT_S)
+            with probing(node, LOOK_TIMEOUT_S) as timeout_s:
+                connection = await self.connect(node, timeout_s=timeout_s)
             if self._prepares_probes:
                 connection.prepare_threshold = 1
             return connection
@@ -118,10 +120,15 @@ class ProbedServers(ABC):
 
     async def write_obstacle(self, node: str) -> str:
         """Return why a client's commit on a node would not succeed now, or ""."""
-        spec, timeout_s = cast("Cluster", self).spec, scaled(LOOK_TIMEOUT_S)
+        spec = cast("Cluster", self).spec
         try:
-            async with await self.connect(node, database=spec.database, timeout_s=timeout_s) as connection:
-                return await within(connection, WriteWatch(spec.user).check(connection), STALL_S + timeout_s)
+            with probing(node, scaled(LOOK_TIMEOUT_S)) as timeout_s:
+                async with await self.connect(
+                    node, database=spec.database, timeout_s=timeout_s
+                ) as connection:
+                    return await within(
+                        connection, WriteWatch(spec.user).check(connection), STALL_S + timeout_s
+                    )
         except (psycopg.Error, OSError, HostError) as error:
             return one_line(error)
 

@@ -13,6 +13,7 @@ import psycopg
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.lab.interfaces.patience import probing
 from outlast._internal.postgres.servers.any_encoding import open_connection
 from outlast._internal.postgres.servers.dsn import per_host
 from outlast._internal.postgres.servers.inspection import Survey, survey
@@ -114,25 +115,25 @@ async def ask(params: Mapping[str, str], name: str = "", *, checks_writes: bool 
     host, port = params["host"], int(params["port"])
     settings = {
         "application_name": "outlast",
-        "connect_timeout": str(CONNECT_TIMEOUT_S),
         "tcp_user_timeout": "5000",
         **params,
     }
     try:
-        async with asyncio.timeout(LOOK_TIMEOUT_S):
-            connection = await open_connection(make_conninfo("", **settings), prepare_threshold=None)
-            try:
-                facts, obstacle = await survey(connection), ""
-                if checks_writes:
-                    await connection.set_autocommit(
-                        True
-                    )  # A transaction would keep seeing the same statistics.
-                    obstacle = await WriteWatch().check(connection)
-                return ProbedServer(host, port, facts, name=name, write_obstacle=obstacle)
-            finally:
-                await connection.close()
+        with probing(name or host, CONNECT_TIMEOUT_S) as connect_s:
+            async with asyncio.timeout(max(LOOK_TIMEOUT_S, connect_s)):
+                settings.setdefault("connect_timeout", str(int(connect_s)))
+                connection = await open_connection(make_conninfo("", **settings), prepare_threshold=None)
+                try:
+                    facts, obstacle = await survey(connection), ""
+                    if checks_writes:
+                        # A transaction would keep seeing the same statistics.
+                        await connection.set_autocommit(True)
+                        obstacle = await WriteWatch().check(connection)
+                    return ProbedServer(host, port, facts, name=name, write_obstacle=obstacle)
+                finally:
+                    await connection.close()
     except TimeoutError:
-        return ProbedServer(host, port, None, f"no answer within {LOOK_TIMEOUT_S:g} s", name)
+        return ProbedServer(host, port, None, f"no answer within {max(LOOK_TIMEOUT_S, connect_s):g} s", name)
     except (psycopg.Error, OSError) as error:
         return ProbedServer(host, port, None, one_line(error), name)
 

@@ -12,6 +12,7 @@ from typing import Final
 import psycopg
 
 from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.patience import probing
 from outlast._internal.postgres.servers import views
 
 QUERY_TIMEOUT_S: Final = 2.0
@@ -30,19 +31,20 @@ async def answers_query(cluster: Cluster, ways: Iterable[tuple[str, str]]) -> bo
         if port is None:
             continue
         try:
-            async with asyncio.timeout(QUERY_TIMEOUT_S + 0.5):
-                connection = await views.connect(
-                    port.port,
-                    database=database,
-                    user=user,
-                    password=cluster.credentials.password(user),
-                    timeout_s=QUERY_TIMEOUT_S,
-                )
-                try:
-                    await views.within(connection, connection.execute("SELECT 1"), QUERY_TIMEOUT_S)
-                    return True
-                finally:
-                    await connection.close()
+            with probing(name, QUERY_TIMEOUT_S) as timeout_s:
+                async with asyncio.timeout(timeout_s + 0.5):
+                    connection = await views.connect(
+                        port.port,
+                        database=database,
+                        user=user,
+                        password=cluster.credentials.password(user),
+                        timeout_s=timeout_s,
+                    )
+                    try:
+                        await views.within(connection, connection.execute("SELECT 1"), timeout_s)
+                        return True
+                    finally:
+                        await connection.close()
         except (psycopg.Error, OSError, TimeoutError):
             continue
     return False

@@ -18,6 +18,7 @@ from outlast._internal.lab.interfaces.base import Cluster, NodeView, Role
 from outlast._internal.lab.interfaces.credentials import Credentials
 from outlast._internal.lab.interfaces.features import ClientEntry
 from outlast._internal.lab.interfaces.hops import StuckHop
+from outlast._internal.lab.interfaces.patience import probing
 from outlast._internal.lab.interfaces.probes import leadership_trouble
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.postgres.features.entries import published_ports
@@ -116,13 +117,12 @@ class ServerGroup(FeaturedServers):
         if host is None or not host.is_on or node not in self.lab.published:
             return None, ()
         try:
-            async with asyncio.timeout(LOOK_TIMEOUT_S + 0.5):
-                return await self.probe_node(
-                    node,
-                    lambda connection: views.within(
-                        connection, _read_views(connection), LOOK_TIMEOUT_S + 0.5
-                    ),
-                )
+            with probing(node, LOOK_TIMEOUT_S + 0.5) as timeout_s:
+                async with asyncio.timeout(timeout_s):
+                    return await self.probe_node(
+                        node,
+                        lambda connection: views.within(connection, _read_views(connection), timeout_s),
+                    )
         except (psycopg.Error, OSError, TimeoutError):
             return None, ()
 

@@ -13,7 +13,9 @@ from typing import Final
 from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.base.errors import ClusterError, OutlastError
 from outlast._internal.base.timeout_scaling import scaled_deadline_ns
-from outlast._internal.lab.interfaces.base import Cluster, HasCandidates, HasPrimary, Switchable
+from outlast._internal.lab.clusters.shown_view import patient_view
+from outlast._internal.lab.interfaces.base import Cluster, HasCandidates, Switchable
+from outlast._internal.lab.interfaces.patience import Patience
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.postgres.soak.plan import ANY_STANDBY
 from outlast._internal.results.history.history import FaultRecord
@@ -75,8 +77,7 @@ class Rotation:
         """
         cluster = self.cluster
         assert isinstance(cluster, Switchable)
-        assert isinstance(cluster, HasPrimary)
-        old = await cluster.primary()
+        old = (await patient_view(cluster)).primary
         params = {"to": target, "from": old}
         started = now_ns()
 
@@ -94,12 +95,14 @@ class Rotation:
             started = now_ns()
             if old != target:
                 target = params["to"] = await self._move(cluster, target)
+            promoted = now_ns()
+            primary = await self._known_primary()
         except OutlastError as error:
             return record(None, now_ns(), False, error.message)
-        promoted = now_ns()
-        primary = await cluster.primary()
         if primary != target:
-            return record(None, now_ns(), False, f"expected {target} to be the primary, got {primary}")
+            return record(
+                None, now_ns(), False, f"expected {target} to be the primary, got {primary or 'no primary'}"
+            )
         self.promoted(target)
         evidence = f"the primary was {old} and is now {primary}"
         try:
@@ -107,6 +110,20 @@ class Rotation:
         except ClusterError as error:
             return record(promoted, None, True, f"{evidence}; {error.message}")
         return record(promoted, now_ns(), True, evidence)
+
+    async def _known_primary(self) -> str | None:
+        """Return the primary, and probe again for as long as a silent node may be it. Raises ClusterError."""
+        primary: str | None = None
+
+        async def unmet() -> str:
+            nonlocal primary
+            patience = Patience()
+            view = await patient_view(self.cluster, patience)
+            primary = view.primary
+            return view.missing if primary is None and patience.silent else ""
+
+        await wait_for(unmet, MOVE_S, "the new primary to answer")
+        return primary
 
     async def _move(self, cluster: Switchable, target: str) -> str:
         """Request the promotion, with retries, and return the node that should now be the primary."""
@@ -131,13 +148,13 @@ class Rotation:
         The cluster has caught up if it is healthy and every node has reached the LSN that the primary had at the
         start of this call.
         """
-        before = await self.cluster.view()
+        before = await patient_view(self.cluster)
         if before.missing or before.primary is None:
             return before.missing or "no primary"
         stood = before.node(before.primary).lsn or 0
         names = [node.name for node in self.cluster.spec.nodes]
         if all((before.node(name).lsn or 0) >= stood for name in names):
             return ""
-        now = await self.cluster.view()
+        now = await patient_view(self.cluster)
         late = [name for name in names if (now.node(name).lsn or 0) < stood]
         return now.missing or (f"still catching up: {', '.join(late)}" if late else "")

@@ -24,6 +24,7 @@ from outlast._internal.drill.run.operator import operator
 from outlast._internal.drill.run.prepare import plan_drill, prepare_drill
 from outlast._internal.drill.run.request import RunRequest
 from outlast._internal.lab.clusters.observation import Observer
+from outlast._internal.lab.clusters.shown_view import patient_view
 from outlast._internal.lab.interfaces.base import Cluster, HasCandidates, HasServers
 from outlast._internal.lab.interfaces.safety import ConfinesLoad, GuardsFaults
 from outlast._internal.lab.interfaces.wait import wait_until_ready
@@ -130,7 +131,7 @@ class Director(RunDriver):
         """
         cluster = self._cluster
         await wait_until_ready(cluster, SETTLE_S)
-        primary = self._first_primary = (await cluster.view()).primary or cluster.spec.primary().name
+        primary = self._first_primary = (await patient_view(cluster)).primary or cluster.spec.primary().name
         nodes = promotable(cluster.spec, isinstance(cluster, HasCandidates))
         targets = rotation(nodes, primary, len(self._times.failovers()))
         # On a cluster that restricts which faults may be injected, use switchovers instead of forced promotions.
@@ -317,7 +318,9 @@ class Director(RunDriver):
             self._diary.line(f"⚠ {left} may still be eligible for promotion: {error}", "WARNING")
 
     async def _ill(self) -> tuple[str, ...]:
-        return not_healthy(await self._cluster.view(), (node.name for node in self._cluster.spec.nodes))
+        return not_healthy(
+            await patient_view(self._cluster), (node.name for node in self._cluster.spec.nodes)
+        )
 
     # Reporting
 

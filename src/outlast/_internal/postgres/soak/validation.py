@@ -30,6 +30,7 @@ from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.base.errors import HistoryError
 from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
 from outlast._internal.base.units import parse_lsn
+from outlast._internal.lab.clusters.shown_view import patient_view
 from outlast._internal.lab.interfaces.base import Cluster, ClusterView, HasServers
 from outlast._internal.postgres.servers.views import Connection, server_view
 from outlast._internal.postgres.soak.acked import Acked, Mark
@@ -168,11 +169,11 @@ class Validator:
             await self._drop(name)
 
     async def _probe_nodes(self) -> Validation:
-        view = await self.cluster.view()
+        view = await patient_view(self.cluster)
         names = [node.name for node in self.cluster.spec.nodes]
         nothing = Validation(view.primary, dict.fromkeys(names), ill=not_healthy(view, names))
         if view.primary is None:
-            return replace(nothing, unseen=(f"no node accepts writes: {view.missing}",))
+            return replace(nothing, unseen=(f"cannot compare the nodes: {view.missing}",))
         start = now_ns()
         try:
             marks = await self._ask(view.primary, _MARKS)

@@ -19,6 +19,7 @@ from outlast._internal.frontends.cli.console import Reporter, Watcher, table
 from outlast._internal.frontends.cli.lab.node_lines import headline, node_rows
 from outlast._internal.lab.clusters.shown_view import shown_view
 from outlast._internal.lab.interfaces.base import Cluster, ClusterView
+from outlast._internal.lab.interfaces.patience import Patience
 from outlast._internal.results.history.live import Live, read_live
 from outlast._internal.results.report.literal import literal_text
 
@@ -51,6 +52,7 @@ class Watched:
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
+        self._patience = Patience()
         self._rates: deque[float] = deque(maxlen=RATES_KEPT)
 
     async def look(self) -> tuple[str, RenderableType, str]:
@@ -59,7 +61,7 @@ class Watched:
         The summary omits rates and counts, so that it changes only when something has happened.
         """
         cluster = self._cluster
-        view = await shown_view(cluster, await cluster.view())
+        view = await shown_view(cluster, self._patience)
         live = read_live(cluster.lab.folder)
         if live is not None and not live.is_running:
             live = None

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from itertools import compress
 from typing import Final
 
+from outlast._internal.lab.clusters.changed_timeouts import profile_label
 from outlast._internal.lab.interfaces.base import Cluster, ClusterView, NodeView, Role
 from outlast._internal.lab.interfaces.registry import is_external
 from outlast._internal.results.report.literal import literal
@@ -34,7 +35,7 @@ def headline(view: ClusterView, cluster: Cluster) -> str:
     pace = (
         ""
         if is_external(cluster.spec) or cluster.spec.traits.runs_user_files
-        else f"profile {cluster.spec.profile}, "
+        else f"profile {profile_label(cluster.spec)}, "
     )
     return f"{cluster.lab.name}: {cluster.spec.system}, {pace}{state}"
 
@@ -66,8 +67,11 @@ def shown_role(node: NodeView) -> str:
 
     An unreachable server is recorded as a standby, but may have been the primary, so it is shown as "unknown".
     """
-    is_silent = node.role is Role.STANDBY and node.state == "unreachable" and not (node.timeline or node.lsn)
-    return "unknown" if is_silent else node.role
+    # A manager that assigns states keeps the last one that an unreachable server reported.
+    may_be_silent = node.state == "unreachable" or node.assigned_state is not None
+    if node.role is Role.STANDBY and may_be_silent and not (node.healthy or node.timeline or node.lsn):
+        return "unknown"
+    return node.purpose or node.role
 
 
 def _lags(node: NodeView) -> str:

@@ -17,7 +17,8 @@ from outlast._internal.frontends.cli.lab.node_lines import headline, print_nodes
 from outlast._internal.frontends.cli.options import Duration, json_option, lab_option
 from outlast._internal.frontends.cli.output import asynchronous, print_json, say
 from outlast._internal.lab.clusters import lookup
-from outlast._internal.lab.clusters.service_registry import balancer_views, watcher_addresses, with_services
+from outlast._internal.lab.clusters.changed_timeouts import changed_timeouts
+from outlast._internal.lab.clusters.service_registry import balancer_views, watcher_addresses
 from outlast._internal.lab.clusters.shown_view import shown_view
 from outlast._internal.lab.interfaces.base import Cluster, ClusterView, NodeView, Role
 
@@ -59,7 +60,8 @@ async def status(lab: str | None, dsn: str | None, watch: bool, for_s: float | N
         with contextlib.suppress(asyncio.CancelledError), Watcher() as show:
             await watch_lab(cluster, end_ns, show)
         return 0
-    view = await shown_view(cluster, await with_services(cluster))
+    view = await shown_view(cluster, services=True)
+    timeouts = changed_timeouts(cluster.spec)
     if as_json:
         from outlast._internal.lab.routes.registry import routes
 
@@ -69,6 +71,7 @@ async def status(lab: str | None, dsn: str | None, watch: bool, for_s: float | N
                 "system": cluster.spec.system,
                 "runtime": cluster.lab.runtime,
                 "profile": cluster.spec.profile,
+                "changed_timeouts": dict(timeouts),
                 "ready": view.ready,
                 "primary": view.primary,
                 "writable": view.writable,
@@ -81,6 +84,8 @@ async def status(lab: str | None, dsn: str | None, watch: bool, for_s: float | N
     else:
         say(headline(view, cluster))
         print_nodes([*view.nodes, *(host for host in other_hosts(view, cluster) if host.port)])
+        if timeouts:
+            say("changed timeouts: " + ", ".join(f"{name}={value}" for name, value in timeouts.items()))
         for line in (*watcher_addresses(cluster), *connection_lines(cluster, view)):
             say(line)
     return 0

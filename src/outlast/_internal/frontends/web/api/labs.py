@@ -42,7 +42,7 @@ async def labs() -> dict[str, list[str]]:
 async def status(lab: Lab) -> dict[str, Any]:
     """Get a lab's nodes, with some of the fields of ``outlast status --json``."""
     cluster = lookup.attach(lab, lookup.LOOK)
-    view = await shown_view(cluster, await cluster.view())
+    view = await shown_view(cluster)
     nodes = [
         {"name": node.name, "role": node.role, "state": node.state, "healthy": node.healthy, "timeline": node.timeline,
          "lsn": node.lsn, "lag_bytes": node.lag_bytes, "sync": node.sync}

@@ -1,6 +1,6 @@
 // The live page: one stream of events from the server, drawn as they come. All text from outside is set as text.
 import { bytes } from "/static/chart.js";
-import { drawLinks, drawTopology, isServer } from "/static/topology.js";
+import { drawLinks, drawTopology, isServer, roleName } from "/static/topology.js";
 import { Panels } from "/static/panels.js";
 import { Controls, api } from "/static/controls.js";
 
@@ -156,23 +156,33 @@ function drawLabs(labs) {
   }));
 }
 
+function health(scene) {
+  if (scene.trouble) return ["bad", `✕ ${scene.trouble}`];
+  const awaited = scene.nodes.filter((node) => node.is_late || !node.role).map((node) => node.name);
+  if (awaited.length) return ["", `? waiting for ${awaited.join(", ")} to answer`];
+  return ["good", `✓ healthy, primary is ${scene.primary}`];
+}
+
 function drawScene(scene) {
   state.scene = scene;
   const known = scene.nodes.some((node) => node.role !== "" && isServer(node));
   if (known && !state.seen) { state.seen = true; reveal(true); panels.draw(); }
   document.title = `${scene.lab} · Outlast`;
   byId("lab-name").textContent = scene.lab;
-  byId("lab-what").textContent = `${scene.system}, profile=${scene.profile}, sync=${scene.sync}`;
-  byId("whole").className = `pill ${!known ? "" : scene.trouble ? "bad" : "good"}`;
-  byId("whole").textContent = !known ? "checking" : scene.trouble ? `✕ ${scene.trouble}` : `✓ healthy, primary is ${scene.primary}`;
+  const changed = Object.entries(scene.changed_timeouts).map(([name, value]) => `${name}=${value}`).join(", ");
+  byId("lab-what").textContent = `${scene.system}, profile=${scene.profile}${changed && " with changed timeouts"}, sync=${scene.sync}`;
+  byId("lab-what").title = changed;
+  const [kind, summary] = known ? health(scene) : ["", "checking"];
+  byId("whole").className = `pill ${kind}`;
+  byId("whole").textContent = summary;
   if (scene.nodes.length) drawTopology(byId("topology"), scene);
   drawLinks(byId("links"), scene.links);
   fill(byId("nodes"), scene.nodes.map((node) => {
     const row = document.createElement("tr");
     cell(row, node.name, "", "th");
     const role = document.createElement("span");
-    role.className = `role ${["primary", "silent", "standby", "read-only"].includes(node.role) ? node.role : "other"}`;
-    role.textContent = node.role === "silent" ? "unreachable" : node.role || "…";
+    role.className = `role ${["primary", "silent", "standby", "read-only"].includes(node.role) && !node.is_late ? node.role : "other"}`;
+    role.textContent = roleName(node);
     cell(row, "").append(role);
     cell(row, [node.state, node.sync, scene.lock === node.name ? "holds the leader lock" : ""].filter(Boolean).join(", ") + (node.healthy || node.role === "silent" ? "" : " (unhealthy)"), node.healthy ? "" : "bad");
     cell(row, node.timeline || "", "num");
@@ -227,7 +237,8 @@ function addEvent(event) {
   text.textContent = event.text;
   item.append(at, sign, text);
   item.dataset.late = String(Date.now() - event.at_ms);
-  log.append(item);
+  item.dataset.at = event.at_ms;
+  log.insertBefore(item, [...log.children].find((other) => Number(other.dataset.at) > event.at_ms) ?? null);
   while (log.childElementCount > 200) log.firstElementChild.remove();
   if (stayed) log.scrollTop = log.scrollHeight;
 }

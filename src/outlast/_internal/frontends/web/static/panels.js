@@ -9,7 +9,7 @@ const load = (point, field, scale = 1) => (point.run?.phase === "load" && point.
 const IDLE = "Shown while a drill is running";
 
 const PANELS = [
-  { title: "Throughput", unit: "per second", format: count, lines: (point) => ({ "workload operations": load(point, "rate_per_s"), "server commits": sum(point, "commits") }) },
+  { title: "Throughput", unit: "per second", format: count, lines: (point) => ({ "workload operations": load(point, "rate_per_s"), "write transactions": sum(point, "write_transactions") }) },
   { title: "Downtime", unit: "seen by the workload", empty: IDLE, format: seconds, lines: (point) => ({ current: load(point, "outage_s"), longest: point.run?.elapsed_s ? point.run.outage_worst_s : null }) },
   { title: "Latency", unit: "of successful operations", empty: IDLE, format: seconds, lines: (point) => ({ p50: load(point, "p50_ms", 1e-3), p99: load(point, "p99_ms", 1e-3) }) },
   { title: "Replay lag", unit: "per standby", format: bytes, sorted: true, lines: (point) => point.lag },

@@ -13,6 +13,7 @@ function make(name, attributes, text) {
 
 const shortened = (text, most) => (text.length > most ? `${text.slice(0, most - 1)}…` : text);
 export const isServer = (node) => ["primary", "standby", "read-only", "silent", ""].includes(node.role);
+export const roleName = (node) => (node.is_late ? "not known" : node.role === "silent" ? "unreachable" : node.role || "…");
 const isFailing = (node) => node.role === "silent" || Boolean(node.write_obstacle) || (!isServer(node) && !node.healthy);
 
 function places(scene, width) {
@@ -68,7 +69,7 @@ export function drawTopology(holder, scene) {
     group.append(
       make("rect", { x: at.x - BOX / 2, y: at.y - HIGH / 2, width: BOX, height: HIGH }),
       make("text", { class: "name", x: at.x, y: at.y - 4 }, shortened(node.name, 18)),
-      make("text", { x: at.x, y: at.y + 14 }, node.role === "silent" ? "unreachable" : [node.role || "…", node.timeline ? `timeline ${node.timeline}` : node.healthy ? "" : node.state].filter(Boolean).join(" · ")),
+      make("text", { x: at.x, y: at.y + 14 }, node.role === "silent" || node.is_late ? roleName(node) : [roleName(node), node.timeline ? `timeline ${node.timeline}` : node.healthy ? "" : node.state].filter(Boolean).join(" · ")),
     );
     svg.append(group);
   }
@@ -86,7 +87,7 @@ function pairs(links) {
 }
 
 function told(scene) {
-  const nodes = scene.nodes.map((node) => `${node.name} ${node.role === "silent" ? "unreachable" : node.role}`).join(", ");
+  const nodes = scene.nodes.map((node) => `${node.name} ${roleName(node)}`).join(", ");
   return `${nodes}. ${scene.links.length ? "A network fault is active." : "No network fault is active."}`;
 }
 

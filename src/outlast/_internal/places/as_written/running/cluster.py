@@ -30,6 +30,7 @@ from outlast._internal.lab.interfaces.base import ClusterView, NodeView, OutageM
 from outlast._internal.lab.interfaces.features import ClientEntry
 from outlast._internal.lab.interfaces.hops import StuckHop
 from outlast._internal.lab.interfaces.kept_probes import keeping_probes
+from outlast._internal.lab.interfaces.patience import probing
 from outlast._internal.lab.interfaces.wait import accepted, wait_for, wait_until_ready
 from outlast._internal.places.as_written.guest.journal import FAILED, UNSUPPORTED
 from outlast._internal.places.as_written.production.named_features import NamedFeatures
@@ -189,10 +190,11 @@ class StackCluster(HostControl, FeaturedServers):
         """Probe a server, and return its state or the error that prevented the probe."""
         unseen = ProbedServer(node.address, self.facts["hosts"][node.name]["port"], None, name=node.name)
         try:
-            seen = await self.probe_node(
-                node.name,
-                lambda connection: views.within(connection, brief_survey(connection), scaled(PROBE_S)),
-            )
+            with probing(node.name, scaled(PROBE_S)) as timeout_s:
+                seen = await self.probe_node(
+                    node.name,
+                    lambda connection: views.within(connection, brief_survey(connection), timeout_s),
+                )
             return replace(unseen, survey=seen)
         except (psycopg.Error, OSError) as error:
             return replace(unseen, error=one_line(error))
