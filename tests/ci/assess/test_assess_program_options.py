@@ -4,11 +4,8 @@ from __future__ import annotations
 
 import pytest
 from program import outlast_in_process
-from skips import needs
 
 from outlast._internal.frontends.cli.assess.command import _is_program
-
-pytestmark = needs("haproxy")
 
 NAMES = [
     "primary-power-off",

@@ -80,8 +80,13 @@ PLUGIN = Plugin(
         "libpq": ".routes.libpq:LibpqRoute",
         "haproxy": ".routes.haproxy:HaproxyRoute",
         "pgbouncer": ".routes.pgbouncer:PgbouncerRoute",
+        "tcpproxy": ".routes.tcp_proxy:TcpProxyRoute",
     },
-    services={"haproxy": ".routes.haproxy:HaproxyService", "pgbouncer": ".routes.pgbouncer:PgbouncerService"},
+    services={
+        "haproxy": ".routes.haproxy:HaproxyService",
+        "pgbouncer": ".routes.pgbouncer:PgbouncerService",
+        "tcpproxy": ".routes.tcp_proxy:TcpProxyService",
+    },
     importers={
         "haproxy": "outlast._internal.translate.haproxy:HaproxyImporter",
         "pgbouncer": "outlast._internal.translate.pgbouncer:PgbouncerImporter",

@@ -372,8 +372,8 @@ class DrillSpec:
     level: Level = Field(default="read-committed", description="isolation level of the clients' transactions")
     route: RouteName | None = Field(
         default=None,
-        description="how clients connect to the primary: libpq, haproxy, pgbouncer or pgpool; null uses the "
-        "system's default",
+        description="how clients connect to the primary: libpq, haproxy, pgbouncer, tcpproxy or pgpool; null "
+        "uses the system's default",
     )
     settle_s: DurationS = Field(
         default=60.0,

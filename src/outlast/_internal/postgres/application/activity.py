@@ -34,7 +34,7 @@ from outlast._internal.results.history.steady_state import (
     SteadyState,
 )
 
-_PROXIES: Final = frozenset({"haproxy", "pgbouncer", "pgpool"})
+_PROXIES: Final = frozenset({"haproxy", "pgbouncer", "pgpool", "tcpproxy"})
 _START_UP_NS: Final = 2 * NS_PER_S
 _RECORDED_WAIT_NS: Final = 2 * NS_PER_S
 _RECENT_NS: Final = 120 * NS_PER_S

@@ -18,6 +18,7 @@ from outlast._internal.lab.routes.base import services_of
 from outlast._internal.lab.routes.registry import DEFAULT_ROUTE, with_route
 from outlast._internal.postgres.endpoint import ENDPOINT, endpoint_of
 from outlast._internal.postgres.failures.steps import START_S, WATCH_S, Step, action, step
+from outlast._internal.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec
 from outlast._internal.results.history.assessment import UntestedItem
 
 ALLOWANCE_S: Final = 30.0
@@ -35,8 +36,6 @@ _READ_ONLY_MIN_S: Final = 10.0
 It must be long enough for a connection pool to reach that node even if it pauses between attempts, as HikariCP does
 for up to 5 s.
 """
-_ADDED_PROXY: Final = "haproxy"
-"""The proxy that is added to a cluster that has none. Unlike a pooler, HAProxy does not change how sessions behave."""
 READ_ONLY: Final = "After a failover, the old primary returns read-only"
 SWITCHOVER: Final = "A planned switchover"
 _LOST_REPLY: Final = "A commit succeeds, but its acknowledgement is lost"
@@ -138,16 +137,24 @@ class ProgramCatalog:
         assumes = f"in read-only-old-primary, the name leads to the standby for {stale_s:g} s"
         return ProgramFailure(replace(failure.mode, assumes=assumes), ENDPOINT.replace(self._spec, late))
 
-    def _proxy_restarts(self) -> Iterator[ProgramFailure | UntestedItem]:
+    def _proxy_route(self) -> str:
+        """Return the route through the user's proxy, or else through Outlast's own, whatever this machine has."""
         route = self._usual.drill.route
-        route = _ADDED_PROXY if route in (None, DEFAULT_ROUTE) else route
+        if route and route != DEFAULT_ROUTE:
+            return route
+        if services_of(self._spec, "haproxy") or HAPROXY_SECTION.of(self._spec) != HaproxySpec():
+            return "haproxy"
+        return "tcpproxy"
+
+    def _proxy_restarts(self) -> Iterator[ProgramFailure | UntestedItem]:
+        route = self._proxy_route()
         try:
-            proxies = [service.name for service in services_of(with_route(self._spec, route), str(route))]
+            proxies = [service.name for service in services_of(with_route(self._spec, route), route)]
         except UnavailableError:
             # The proxy cannot run here. Ignore that for now: the assessment gets the same error when it prepares
             # this failure, and lists the failure as not tested.
             proxies = []
-        kill = step("process_kill", ",".join(proxies) or str(route), DOWN_S, process="server")
+        kill = step("process_kill", ",".join(proxies) or route, DOWN_S, process="server")
         title = f"A proxy in front of the database ({route}) restarts"
         yield self._failure("proxy-restart", title, kill, is_brief=True, route=route)
 

@@ -108,6 +108,7 @@ def layout_of_lab(cluster: Cluster, kind: str) -> HopLayout:
         *(Hop(node.name, "postgres", POSTGRES_PORT) for node in spec.nodes),
         *(Hop(proxy.name, "haproxy", WRITE_PORT, servers) for proxy in services_of(spec, "haproxy")),
         *(Hop(pooler.name, "pgbouncer", CLIENT_PORT, proxies) for pooler in services_of(spec, "pgbouncer")),
+        *(Hop(proxy.name, "tcpproxy", WRITE_PORT, servers) for proxy in services_of(spec, "tcpproxy")),
         *pgpools,
     ]
     fixed = {member.address: member.name for member in spec.members()}

@@ -1,1 +1,1 @@
-"""How clients find the primary: libpq, HAProxy and PgBouncer."""
+"""How clients find the primary: libpq, HAProxy, PgBouncer and Outlast's own TCP proxy."""

@@ -8,6 +8,7 @@ from typing import Final
 from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.lab.hosts.base import PublishedPort
 from outlast._internal.lab.interfaces.base import Role, RouteView
+from outlast._internal.lab.routes.base import services_of
 from outlast._internal.postgres.servers.dsn import multi_host_dsn
 
 ROLES: Final[Mapping[Role, str]] = {Role.PRIMARY: "read-write", Role.STANDBY: "prefer-standby"}
@@ -32,3 +33,17 @@ def view(
     """
     dsn = multi_host_dsn(hosts, database or spec.database, spec.user, ROLES[role])
     return RouteView(f"{kind}-{role}", kind, dsn, published.port if published else None)
+
+
+def proxy_views(
+    kind: str, ports: Mapping[Role, int], spec: ClusterSpec, published: Mapping[str, PublishedPort]
+) -> tuple[RouteView, ...]:
+    """Describe the routes through a kind of proxy that has a port for each role, or () if the cluster has none."""
+    services = services_of(spec, kind)
+    if not services:
+        return ()
+    names = {Role.PRIMARY: services[0].name, Role.STANDBY: f"{services[0].name}/read"}
+    return tuple(
+        view(kind, role, [(service.address, port) for service in services], spec, published.get(names[role]))
+        for role, port in ports.items()
+    )

@@ -14,6 +14,7 @@ import subprocess
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from ipaddress import IPv4Address, IPv4Network
+from pathlib import Path
 from typing import Final
 
 from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec, ServiceSpec, preferred_nodes
@@ -37,7 +38,7 @@ from outlast._internal.lab.interfaces.programs import missing, program, self_des
 from outlast._internal.lab.interfaces.service import Service
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.lab.routes.base import services_of
-from outlast._internal.postgres.routes.connection import view
+from outlast._internal.postgres.routes.connection import proxy_views
 from outlast._internal.postgres.routes.haproxy_spec import HAPROXY_SECTION, HaproxySpec, rise_s
 from outlast._internal.postgres.routes.health import CheckedNode, HealthConfig
 from outlast._internal.postgres.servers.route_health import answers_query
@@ -89,20 +90,7 @@ class HaproxyRoute:
 
     def views(self, spec: ClusterSpec, published: Mapping[str, PublishedPort]) -> tuple[RouteView, ...]:
         """Return the connection details for HAProxy's write port and its read port, or () if there is no HAProxy."""
-        services = services_of(spec, self.kind)
-        if not services:
-            return ()
-        names = {Role.PRIMARY: services[0].name, Role.STANDBY: f"{services[0].name}/read"}
-        return tuple(
-            view(
-                self.kind,
-                role,
-                [(service.address, port) for service in services],
-                spec,
-                published.get(names[role]),
-            )
-            for role, port in _ROLE_PORTS.items()
-        )
+        return proxy_views(self.kind, _ROLE_PORTS, spec, published)
 
 
 class HaproxyService(Service):
@@ -186,22 +174,27 @@ class HaproxyService(Service):
 
         A running service rereads the file whenever it changes.
         """
-        await host.put(PASSFILE, cluster.credentials.passfile.read_bytes())
-        spec = cluster.spec
-        config = HealthConfig(
-            tuple(
-                CheckedNode(node.name, node.address, POSTGRES_PORT, _health_port(spec, node))
-                for node in spec.nodes
-            ),
-            spec.database,
-            spec.user,
-            str(host.folder / PASSFILE),
-        )
-        path = await host.put("health.json", json.dumps(config.to_document()).encode())
+        path = await put_health_config(cluster, host)
         if is_running:
             return
         argv = ["outlast._internal.postgres.routes.health:main", str(path)]
         await host.spawn(Program(HEALTH_PROCESS, argv, self.logs["health"], uid=POSTGRES_UID, module=True))
+
+
+async def put_health_config(cluster: Cluster, host: Host) -> Path:
+    """Write the servers to check and their password file on a proxy's host. Return the configuration's path."""
+    await host.put(PASSFILE, cluster.credentials.passfile.read_bytes())
+    spec = cluster.spec
+    config = HealthConfig(
+        tuple(
+            CheckedNode(node.name, node.address, POSTGRES_PORT, _health_port(spec, node))
+            for node in spec.nodes
+        ),
+        spec.database,
+        spec.user,
+        str(host.folder / PASSFILE),
+    )
+    return await host.put("health.json", json.dumps(config.to_document()).encode())
 
 
 def haproxy_config(cluster: Cluster, service: ServiceSpec) -> str:
