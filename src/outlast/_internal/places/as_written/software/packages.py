@@ -5,9 +5,10 @@ A lab's sandboxed hosts see each ``programs/NAME/usr`` directory of the cache as
 
 from __future__ import annotations
 
+import contextlib
 import re
 import shutil
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -41,6 +42,14 @@ PACKAGES: Final = {
 }
 """Debian's packages for each program. A program with no packages comes from conda-forge."""
 
+_OWN_LISTS_CONFIG: Final = """
+#clear APT::Update::Pre-Invoke;
+#clear APT::Update::Post-Invoke;
+#clear APT::Update::Post-Invoke-Success;
+Acquire::Languages "none";
+"""
+"""apt's hooks maintain the machine's own files, so they must not run for a private copy of the package lists."""
+
 
 def program_folder(name: str) -> Path:
     """Return a program's directory in the cache. The directory exists only once the program is completely unpacked."""
@@ -71,19 +80,51 @@ async def _from_debian(name: str, staging: Path) -> None:
             f"fetching {name} requires apt-get",
             hint="install the program with this machine's package manager",
         )
-    simulate = ["apt-get", "--simulate", "--no-install-recommends", "install", *PACKAGES[name]]
     unpacked = staging / "unpacked"
     try:
-        lacking = re.findall(r"(?m)^Inst (\S+)", (await output_of(simulate, FETCH_TIMEOUT_S)).decode())
-        await output_of(["apt-get", "download", *{*PACKAGES[name], *lacking}], FETCH_TIMEOUT_S, cwd=staging)
-        for archive in sorted(staging.glob("*.deb")):
+        for archive in await _archives(name, staging):
             await output_of(["dpkg-deb", "-x", str(archive), str(unpacked)], FETCH_TIMEOUT_S)
     except UnavailableError as error:
         raise UnavailableError(
             f"cannot fetch {name}: {error.message}",
-            hint="check the network, and that the package lists are current (apt-get update)",
+            hint="check the network, and that apt-get update works on this machine",
         ) from None
     _merge(unpacked, staging / "root/usr")
+
+
+async def _archives(name: str, staging: Path) -> list[Path]:
+    """Download a program's packages, even if the machine's package lists are missing or stale, as on a CI runner."""
+    try:
+        return await _download(name, staging / "with-machine-lists")
+    except UnavailableError:
+        options = await _fetch_lists(staging / "apt")
+        return await _download(name, staging / "with-own-lists", options)
+
+
+async def _download(name: str, directory: Path, options: Sequence[str] = ()) -> list[Path]:
+    """Download a program's packages, and the dependencies that this machine lacks, into a new directory."""
+    directory.mkdir()
+    simulate = ["apt-get", "--simulate", "--no-install-recommends", "install", *options, *PACKAGES[name]]
+    lacking = re.findall(r"(?m)^Inst (\S+)", (await output_of(simulate, FETCH_TIMEOUT_S)).decode())
+    packages = {*PACKAGES[name], *lacking}
+    await output_of(["apt-get", "download", *options, *packages], FETCH_TIMEOUT_S, cwd=directory)
+    return sorted(directory.glob("*.deb"))
+
+
+async def _fetch_lists(directory: Path) -> list[str]:
+    """Fetch the package lists of the machine's sources into a new directory. Return apt's options for using them."""
+    (directory / "lists/partial").mkdir(parents=True)
+    config = directory / "apt.conf"
+    config.write_text(_OWN_LISTS_CONFIG)
+    options = [
+        f"--config-file={config}",
+        f"--option=Dir::State::Lists={directory}/lists",
+        f"--option=Dir::Cache={directory}",
+    ]
+    # One broken source fails the update. If the program needs that source, its download fails too.
+    with contextlib.suppress(UnavailableError):
+        await output_of(["apt-get", "update", *options], FETCH_TIMEOUT_S)
+    return options
 
 
 def _merge(unpacked: Path, usr: Path) -> None:
