@@ -1,6 +1,6 @@
 name: Outlast
 description: Prove that a PostgreSQL cluster survives, in a job on a Linux runner
-# With a copy of this repository in yours: `uses: ./vendor/outlast`. It installs Outlast from that copy.
+# With a copy of this repository in yours: `uses: ./.ci/outlast`. It installs Outlast from that copy.
 # templates/survives.yml runs the command and keeps the reports in the same way.
 inputs:
   run:
@@ -21,13 +21,12 @@ outputs:
 runs:
   using: composite
   steps:
-    - name: Let an ordinary user make namespaces
-      shell: bash
-      run: sudo sysctl -q -w kernel.apparmor_restrict_unprivileged_userns=0 || true
     - name: Identify the installation
       id: installation
       shell: bash
       run: |
+        # This comes first, so that the clean-up after a failed step removes only this job's labs.
+        echo "OUTLAST_STATE=$RUNNER_TEMP/outlast-state" >> "$GITHUB_ENV"
         # The application's Python may be too old for Outlast.
         python=python3
         python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))' || python=/usr/bin/python3
@@ -35,7 +34,7 @@ runs:
         cd "$GITHUB_ACTION_PATH"
         digest=$({
           echo "$python $RUNNER_TEMP"; "$python" -VV; uname -m; cat /etc/os-release
-          find pyproject.toml src examples -type f ! -name '*.pyc' -exec sha256sum {} + | sort
+          find pyproject.toml constraints.txt src examples -type f ! -name '*.pyc' -exec sha256sum {} + | sort
         } | sha256sum)
         printf '%s\n' "python=$python" "key=outlast-${digest%% *}" >> "$GITHUB_OUTPUT"
     - id: cache
@@ -48,17 +47,29 @@ runs:
         venv=$RUNNER_TEMP/outlast
         if [[ ! -f $venv/$KEY ]]; then
           "$PYTHON" -I -m venv --clear "$venv"
-          "$venv/bin/python" -I -m pip install --quiet "${GITHUB_ACTION_PATH}[all]"
+          "$venv/bin/python" -I -m pip install --quiet --constraint "$GITHUB_ACTION_PATH/constraints.txt" "${GITHUB_ACTION_PATH}[all]"
           mkdir "$venv/commands"
           ln -s ../bin/{outlast,holdfast,pgbalancer-cluster,raftlog} "$venv/commands"
           touch "$venv/$KEY"
         fi
         echo "$venv/commands" >> "$GITHUB_PATH"
-        echo "OUTLAST_STATE=$RUNNER_TEMP/outlast-state" >> "$GITHUB_ENV"
     # actions/cache itself saves nothing if the verdict fails the job.
     - if: steps.cache.outputs.cache-hit != 'true'
       uses: actions/cache/save@v4
       with: {key: "${{ steps.installation.outputs.key }}", path: "${{ runner.temp }}/outlast"}
+    - name: Let an ordinary user make namespaces
+      id: namespaces
+      shell: bash
+      run: |
+        setting=kernel.apparmor_restrict_unprivileged_userns
+        # Some kernels show the setting only to root, and most do not have it.
+        before=$({ sysctl -n $setting || sudo -n sysctl -n $setting; } 2>/dev/null) || before=0
+        if [[ $before == 0 ]]; then exit 0; fi
+        if sudo -n sysctl -q -w $setting=0; then
+          echo "restore=$setting=$before" >> "$GITHUB_OUTPUT"
+        else
+          echo "::warning::Labs may not start on this runner. Run there as root: sysctl -w $setting=0"
+        fi
     - name: Run
       shell: bash
       env: {WORDS: "${{ inputs.run }}", REPORTS: "${{ inputs.reports }}"}
@@ -79,7 +90,7 @@ runs:
           fi
         fi
         # Outlast's environment comes last, so that the application keeps its own python.
-        PATH="$PATH:$RUNNER_TEMP/outlast/bin" OUTLAST_REPORTS=$(realpath "$REPORTS") \
+        PATH="$PATH:$RUNNER_TEMP/outlast/bin" OUTLAST_REPORTS=$(realpath "$REPORTS") OUTLAST_FETCH=${OUTLAST_FETCH:-yes} \
           bash -eo pipefail -c "$script" | tee "$REPORTS/verdicts.txt"
     - name: Keep what was seen
       if: always()
@@ -99,6 +110,11 @@ runs:
           outlast report "$run" --html "$REPORTS/$(basename "$run").html" || true
         done
         outlast down --all
+    - name: Restrict namespaces again
+      if: always()
+      shell: bash
+      env: {RESTORE: "${{ steps.namespaces.outputs.restore }}"}
+      run: if [[ -n $RESTORE ]]; then sudo -n sysctl -q -w "$RESTORE"; fi
     - name: Name the artifact
       id: artifact
       if: always()

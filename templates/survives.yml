@@ -1,4 +1,4 @@
-# A GitLab CI/CD template. With a copy of this repository in yours: `include: local: vendor/outlast/templates/survives.yml`.
+# A GitLab CI/CD template. With a copy of this repository in yours: `include: local: .ci/outlast/templates/survives.yml`.
 # As a component, from a project of its own on your server, it needs the input `source`.
 # The runner must allow namespaces in its containers: privileged = true, or a shell executor.
 # action.yml runs the command and keeps the reports in the same way.
@@ -10,8 +10,10 @@ spec:
         and otherwise `suite failover --profile fast`
       default: ""
     source:
-      description: What pip installs, such as a directory, a wheel or the URL of your copy of the repository
-      default: ./vendor/outlast[all]
+      description: >-
+        What pip installs, such as a directory, a wheel or the URL of your copy of the repository.
+        By default, the copy in .ci/outlast, or else in vendor/outlast
+      default: ""
 ---
 survives:
   image: python:3.12-bookworm
@@ -20,9 +22,21 @@ survives:
     OUTLAST_STATE: $CI_PROJECT_DIR/outlast-state
     OUTLAST_CI_VENV: $CI_PROJECT_DIR/.outlast-venv
     OUTLAST_CI_RUN: {value: "$[[ inputs.run ]]", expand: false}
-  cache: {key: outlast-venv, paths: [.outlast-venv], when: always}
+  cache:
+    key: {prefix: outlast-venv, files: [.ci/outlast/constraints.txt, vendor/outlast/constraints.txt]}
+    paths: [.outlast-venv]
+    when: always
   script:
     - |
+      source='$[[ inputs.source ]]'
+      if [[ -z $source && -f .ci/outlast/pyproject.toml ]]; then
+        source='./.ci/outlast[all]'
+      elif [[ -z $source && -f vendor/outlast/pyproject.toml ]]; then
+        source='./vendor/outlast[all]'
+      elif [[ -z $source ]]; then
+        echo "There is no copy of Outlast in .ci/outlast. Commit one there, or set the input source." >&2
+        exit 64
+      fi
       # The application's Python may be too old for Outlast.
       python=python3
       python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))' || python=/usr/bin/python3
@@ -36,7 +50,14 @@ survives:
         mkdir "$venv/commands"
         ln -s ../bin/{outlast,holdfast,pgbalancer-cluster,raftlog} "$venv/commands"
       fi
-      "$venv/bin/python" -I -m pip install --quiet '$[[ inputs.source ]]'
+      # The package brings its lock, so a wheel or a URL gets the same versions as a directory.
+      "$venv/bin/python" -I -m pip install --quiet --no-deps "$source"
+      lock=$venv/share/outlast/constraints.txt
+      if [[ ! -f $lock ]]; then
+        echo "This release of Outlast has no lock, so pip chooses the versions of its dependencies." >&2
+        lock=/dev/null
+      fi
+      "$venv/bin/python" -I -m pip install --quiet --constraint "$lock" "$source"
       touch "$venv/${digest%% *}"
     - export PATH="$OUTLAST_CI_VENV/commands:$PATH"
     - |
@@ -56,7 +77,7 @@ survives:
         fi
       fi
       # Outlast's environment comes last, so that the application keeps its own python.
-      PATH="$PATH:$OUTLAST_CI_VENV/bin" OUTLAST_REPORTS=$(realpath outlast-reports) \
+      PATH="$PATH:$OUTLAST_CI_VENV/bin" OUTLAST_REPORTS=$(realpath outlast-reports) OUTLAST_FETCH=${OUTLAST_FETCH:-yes} \
         bash -eo pipefail -c "$script" | tee "outlast-reports/verdicts.txt"
   after_script:
     - export PATH="$OUTLAST_CI_VENV/commands:$PATH"

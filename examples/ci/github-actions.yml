@@ -24,7 +24,7 @@ jobs:
       - name: Install
         run: |
           # Outlast is not on PyPI. Keep its wheel in your repository, or install it from your own copy of the source.
-          python -m pip install vendor/outlast-*.whl pytest pytest-xdist
+          python -m pip install .ci/outlast-*.whl pytest pytest-xdist
           outlast doctor
       - name: Run the failover suite
         run: |

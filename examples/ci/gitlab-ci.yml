@@ -12,7 +12,7 @@ survives:
       - outlast-cache
   before_script:
     # Outlast is not on PyPI. Keep its wheel in your repository, or install it from your own copy of the source.
-    - python -m pip install vendor/outlast-*.whl pytest pytest-xdist
+    - python -m pip install .ci/outlast-*.whl pytest pytest-xdist
     - outlast doctor
     - mkdir -p results
   script:

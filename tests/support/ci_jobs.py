@@ -4,11 +4,16 @@ from __future__ import annotations
 
 import os
 import re
+import shlex
 import subprocess
 from pathlib import Path
 
 from checkout import CHECKOUT
+from debian_root import UID, DebianRoot
+from program import clean_clone
 from ruamel.yaml import YAML
+
+GUIDE = CHECKOUT / "docs/guides/ci.md"
 
 
 class PipelineJob:
@@ -16,6 +21,9 @@ class PipelineJob:
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
+        self.source = CHECKOUT
+        self.machine: DebianRoot | None = None
+        """The root in which the steps run, if any. It sees ``directory`` at the same path."""
         self.project = directory / "project"
         self.project.mkdir()
         self.reports = self.project / "outlast-reports"
@@ -23,9 +31,21 @@ class PipelineJob:
 
     def shell(self, script: str, variables: dict[str, str]) -> int:
         command = ["bash", "-eo", "pipefail", "-c", script]
-        return subprocess.run(
-            command, cwd=self.project, env=self.environment | variables, timeout=800
-        ).returncode
+        environment = self.environment | variables
+        if self.machine:
+            inside = shlex.join(["env", f"--chdir={self.project}", f"PATH={environment['PATH']}", *command])
+            command = self.machine.command(inside, shared=self.directory)
+        return subprocess.run(command, cwd=self.project, env=environment, timeout=1500).returncode
+
+    def copy_outlast(self) -> None:
+        """Run the guide's commands that copy the last commit into the project, and use that copy from now on."""
+        clean_clone(self.directory)
+        (commands,) = re.findall(r"```shell\n(.*?)```", GUIDE.read_text(), re.S)
+        if self.machine:
+            subprocess.run(["chown", "-R", f"{UID}:{UID}", self.directory], check=True)
+        assert self.shell(f"git init --quiet\n{commands}rm -rf ../outlast", {}) == 0
+        (path,) = re.findall(r"uses: \./(\S+)", GUIDE.read_text())
+        self.source = self.project / path
 
 
 class GitHubJob(PipelineJob):
@@ -33,20 +53,26 @@ class GitHubJob(PipelineJob):
         super().__init__(directory)
         self.venv, self.summary = directory / "outlast", directory / "summary"
         self.context: dict[str, str] = {}
+        self.sudo = "return 1"
+        """The body of a shell function that replaces sudo, so that no test changes this machine's settings."""
 
     def run(self, *, installs: bool = True, **inputs: str) -> int:
-        action = YAML(typ="safe").load(CHECKOUT / "action.yml")
+        action = YAML(typ="safe").load(self.source / "action.yml")
+        self.context = {}
         for name, declared in action["inputs"].items():
             self.context[f"inputs.{name}"] = inputs.get(name, declared["default"])
         self.environment |= {
             "RUNNER_TEMP": str(self.directory),
-            "GITHUB_ACTION_PATH": str(CHECKOUT),
+            "GITHUB_ACTION_PATH": str(self.source),
             "GITHUB_JOB": "drill",
             "GITHUB_STEP_SUMMARY": str(self.summary),
         }
         self.summary.write_text("")
-        steps = [step for step in action["runs"]["steps"] if "run" in step and "sysctl" not in step["run"]]
-        first = 0 if installs else [step["name"] for step in steps].index("Run")
+        self.summary.chmod(0o666)
+        steps = [step for step in action["runs"]["steps"] if "run" in step]
+        first = (
+            0 if installs else [step["name"] for step in steps].index("Let an ordinary user make namespaces")
+        )
         code = 0
         for step in steps[first:]:
             if code == 0 or step.get("if") == "always()":
@@ -58,10 +84,13 @@ class GitHubJob(PipelineJob):
         variables = {}
         for name, file in files.items():
             file.write_text("")
+            file.chmod(0o666)
             variables[name] = str(file)
         for name, value in step.get("env", {}).items():
-            variables[name] = re.sub(r"\$\{\{ (\S+) \}\}", lambda match: self.context[match[1]], value)
-        code = self.shell(step["run"], variables)
+            variables[name] = re.sub(
+                r"\$\{\{ (\S+) \}\}", lambda match: self.context.get(match[1], ""), value
+            )
+        code = self.shell(f"sudo() {{ {self.sudo}; }}\n{step['run']}", variables)
         paths, exported, outputs = (file.read_text().splitlines() for file in files.values())
         self.environment["PATH"] = ":".join([*paths, self.environment["PATH"]])
         self.environment |= dict(line.split("=", 1) for line in exported)
@@ -75,8 +104,11 @@ class GitLabJob(PipelineJob):
         self.venv, self.summary = self.project / ".outlast-venv", self.reports / "verdicts.md"
 
     def run(self, *, installs: bool = True, **inputs: str) -> int:
-        header, jobs = YAML(typ="safe").load_all(CHECKOUT / "templates/survives.yml")
-        inputs = {"run": header["spec"]["inputs"]["run"]["default"], "source": f"{CHECKOUT}[all]", **inputs}
+        header, jobs = YAML(typ="safe").load_all(self.source / "templates/survives.yml")
+        if self.source == CHECKOUT:
+            inputs.setdefault("source", f"{CHECKOUT}[all]")
+        for name, declared in header["spec"]["inputs"].items():
+            inputs.setdefault(name, declared["default"])
 
         def filled(*lines: str) -> str:
             return re.sub(r"\$\[\[ inputs\.(\w+) \]\]", lambda match: inputs[match[1]], "\n".join(lines))

@@ -25,13 +25,14 @@ _PIP_NETWORK = ("index-url", "proxy", "trusted-host", "default-timeout", "timeou
 
 # pivot_root, because the kernel refuses user namespaces to a process in a chroot.
 _ENTER = """
-root=$1; shift
+root=$1; shared=$2; shift 2
 mount --bind "$root" "$root"
 cd "$root"
 mount -t proc proc proc
 mount --rbind /sys sys
 mount --rbind /dev dev
 mount -t tmpfs tmpfs dev/shm
+[ -z "$shared" ] || { mkdir -p ".$shared"; mount --bind "$shared" ".$shared"; }
 pivot_root . mnt
 cd /
 umount -l /mnt
@@ -49,8 +50,12 @@ class DebianRoot:
         self, script: str, *, uid: int = UID, env: Mapping[str, str] | None = None, timeout_s: float = 300
     ) -> str:
         """Run a shell script inside and return its output. It must succeed, and its child processes end with it."""
+        own = {"HOME": HOME, "LANG": "C.UTF-8", "PATH": os.defpath}
+        return _output(self.command(script, uid=uid), timeout_s, {**own, **(env or {})})
+
+    def command(self, script: str, *, uid: int = UID, shared: Path | None = None) -> list[str]:
+        """Return the command that runs a script inside, where the directory ``shared`` has the same path as here."""
         daemons = ":/usr/sbin:/sbin" if uid == 0 else ""
-        own = {"HOME": HOME, "LANG": "C.UTF-8", "PATH": f"{HOME}/venv/bin:/usr/bin:/bin{daemons}"}
         apart = ["unshare", "--mount", "--pid", "--ipc", "--fork", "--kill-child"]
         become = ["setpriv", f"--reuid={uid}", f"--regid={uid}", "--clear-groups"]
         # The outer shell stays root: a change of uid would cancel the signal that --kill-child asks for.
@@ -64,9 +69,9 @@ class DebianRoot:
             _ENTER,
             "sh",
             str(self.path),
+            str(shared or ""),
         ]
-        command += ["env", f"PATH={own.pop('PATH')}", *inside]
-        return _output(command, timeout_s, {**own, "PATH": os.defpath, **(env or {})})
+        return [*command, "env", f"PATH={HOME}/venv/bin:/usr/bin:/bin{daemons}", *inside]
 
     def put(self, source: Path, name: str | None = None) -> str:
         """Copy a file into the user's home and return its path inside."""
@@ -75,13 +80,17 @@ class DebianRoot:
         (self.path / inside[1:]).chmod(0o644)
         return inside
 
-    def install(self, wheel: Path) -> None:
-        """Install a wheel into a new virtual environment, with Debian's own Python and pip."""
+    def network(self) -> dict[str, str]:
+        """Return the variables with which pip reaches its index from inside."""
         env = _pip_network()
         if trusted := env.get("PIP_CERT") or ssl.get_default_verify_paths().cafile:
             env["PIP_CERT"] = self.put(Path(trusted), "trusted.pem")
+        return env
+
+    def install(self, wheel: Path) -> None:
+        """Install a wheel into a new virtual environment, with Debian's own Python and pip."""
         script = f"python3 -m venv venv; pip install --quiet --no-compile --no-cache-dir {self.put(wheel)}"
-        self.run(script, env=env, timeout_s=INSTALL_TIMEOUT_S)
+        self.run(script, env=self.network(), timeout_s=INSTALL_TIMEOUT_S)
 
 
 def lacking() -> str | None:

@@ -90,8 +90,8 @@ def test_actionlint_accepts_the_workflows_and_the_actions_steps(tmp_path):
     subprocess.run(["git", "init", "--quiet", tmp_path], check=True)
     workflows = shutil.copytree(CHECKOUT / ".github/workflows", tmp_path / ".github/workflows")
     shutil.copy(CHECKOUT / "examples/ci/github-actions.yml", workflows)
-    (tmp_path / "vendor/outlast").mkdir(parents=True)
-    shutil.copy(CHECKOUT / "action.yml", tmp_path / "vendor/outlast")
+    (tmp_path / ".ci/outlast").mkdir(parents=True)
+    shutil.copy(CHECKOUT / "action.yml", tmp_path / ".ci/outlast")
     for page in (CHECKOUT / "README.md", *CHECKOUT.glob("docs/**/*.md")):
         for number, block in enumerate(re.findall(r"```yaml[^\n]*\n(.*?)```", page.read_text(), re.S)):
             if "runs-on:" in block:

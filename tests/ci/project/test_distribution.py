@@ -64,6 +64,7 @@ def test_the_wheel_holds_exactly_the_packages_and_the_examples(built: Path) -> N
         held = {name for name in files.namelist() if ".dist-info/" not in name}
         licenses = [name for name in files.namelist() if name.endswith(".dist-info/licenses/LICENSE")]
     wanted = {name.removeprefix("src/") for name in tracked("src") if not name.startswith(NOT_IN_THE_WHEEL)}
+    wanted.add(f"outlast-{metadata(wheel)['Version']}.data/data/share/outlast/constraints.txt")
     assert held == wanted | {f"outlast/{name}" for name in tracked("examples")}
     assert len(licenses) == 1
     for needed in (
