@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 from program import outlast_in_process
+from skips import needs
 
 from outlast._internal.frontends.cli.assess.command import _is_program
 
@@ -94,3 +95,16 @@ def test_files_after_two_dashes_are_still_sources(tmp_path) -> None:
     assert not _is_program(["patroni"], {})
     assert _is_program(["sh", str(file)], {})
     assert _is_program([str(file)], {"sources": ("managed",)})
+
+
+@pytest.mark.parametrize("preset", ["managed", "patroni"])
+def test_a_cluster_without_a_proxy_gets_outlasts_own(preset: str) -> None:
+    (failure,) = plan(preset, "--only", "proxy-restart")["failures"]
+    assert "(tcpproxy)" in failure["title"]
+
+
+@needs("haproxy")
+@pytest.mark.parametrize("setting", ["services=[{name: lb, kind: haproxy}]", "haproxy.inter=3s"])
+def test_the_users_haproxy_is_the_proxy_that_restarts(setting: str) -> None:
+    (failure,) = plan("--set", setting, "--only", "proxy-restart")["failures"]
+    assert "(haproxy)" in failure["title"]

@@ -122,3 +122,38 @@ def test_outlasts_python_stays_last_on_the_path_of_a_drills_program(monkeypatch)
     path = f"/usr/local/bin:/usr/bin:{Path(sys.executable).parent}"
     monkeypatch.setenv("PATH", path)
     assert search_path(ProgramSettings(argv=("python", "app.py"))) == path
+
+
+def test_a_job_may_fetch_programs_unless_its_variable_forbids_that(job):
+    run = "> /dev/null && printenv OUTLAST_FETCH"
+    job.environment.pop("OUTLAST_FETCH", None)
+    assert arguments(job, run=run) == "yes\n"
+    job.environment["OUTLAST_FETCH"] = "no"
+    assert arguments(job, run=run) == "no\n"
+
+
+@pytest.fixture
+def restriction(job, tmp_path):
+    """Replace sysctl, and return the file in which it keeps AppArmor's setting."""
+    sysctl = tmp_path / "bin/sysctl"
+    sysctl.write_text('#!/bin/sh\nif [ "$1" = -n ]; then cat setting; else echo "${3#*=}" > setting; fi\n')
+    sysctl.chmod(0o755)
+    job.sudo = f'shift 2; "{sysctl}" "$@"'
+    return job.project / "setting"
+
+
+@pytest.mark.parametrize("job", [GitHubJob], indirect=True)
+@pytest.mark.parametrize(("before", "command", "code"), [("1", "ls", 0), ("1", "unknown", 2), ("0", "ls", 0)])
+def test_the_action_allows_namespaces_only_while_it_runs(job, restriction, before, command, code):
+    restriction.write_text(before)
+    assert job.run(installs=False, run=f"{command} $(cat setting)") == code
+    assert (job.reports / "verdicts.txt").read_text() == f"{command};0;"
+    assert restriction.read_text().strip() == before
+
+
+@pytest.mark.parametrize("job", [GitHubJob], indirect=True)
+def test_without_sudo_the_action_warns_and_goes_on(job, restriction, capfd):
+    restriction.write_text("1")
+    job.sudo = "return 1"
+    assert arguments(job, run="ls") == "ls;"
+    assert "::warning::" in capfd.readouterr().out
