@@ -78,7 +78,7 @@ class Staging:
 
 
 @contextmanager
-def staging_lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Staging]:
+def staging_lab(tmp_path_factory: pytest.TempPathFactory, *settings: str) -> Iterator[Staging]:
     home = tmp_path_factory.mktemp("home")
 
     async def describe(ours: Cluster) -> dict[str, Any]:
@@ -103,7 +103,7 @@ def staging_lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Staging]:
             "allow": ["load", "switchover", "faults=" + ",".join(OFFERED_FAULTS)],
         }
 
-    spec = load_cluster("patroni", ["profile=fast"])
+    spec = load_cluster("patroni", settings or ["profile=fast"])
     with lab_up(tmp_path_factory.mktemp("ours"), "ours", spec), pytest.MonkeyPatch.context() as patch:
         ours = lookup.attach("ours")
         patch.setenv("PGPASSFILE", str(ours.credentials.passfile))

@@ -36,12 +36,14 @@ from outlast._internal.places.as_written.reading.reader import stack_of
 from outlast._internal.places.as_written.scenarios.service_failures import postgres_starts_at_boot
 from outlast._internal.places.as_written.section import SYSTEM, facts_of
 from outlast._internal.places.attached.client_path import unit_trouble
+from outlast._internal.places.attached.consumer_warnings import consumer_caveats
 from outlast._internal.places.attached.faults.guard import GuardedFault
 from outlast._internal.places.attached.faults.lifelines import LifelineError
 from outlast._internal.places.attached.guarded import AttachedCluster
 from outlast._internal.places.attached.managers import NO_MANAGER
 from outlast._internal.places.attached.other_writers import refuse_other_writers
 from outlast._internal.places.attached.session import reserved
+from outlast._internal.places.attached.side_effects import refuse_side_effects
 from outlast._internal.places.attached.spec import REBUILDS
 from outlast._internal.places.attached.tour_actions import may_diverge, spelled_out
 from outlast._internal.places.fault_places import FaultPlace, faults_at
@@ -91,6 +93,7 @@ async def in_place(name: str, request: PlaceRequest, *, resume: bool) -> AsyncIt
                 raise UnavailableError(error.message, hint=error.hint) from error
         elif trouble := await unit_trouble(cluster.attached):
             request.progress(f"the list has no failures of a service that is down: {trouble}")
+        caveats = await _survey(cluster)
         deployment = await place_type.read(cluster, request)
         if resumed and resumed.digest != deployment.digest:
             raise ConfigError(
@@ -101,9 +104,20 @@ async def in_place(name: str, request: PlaceRequest, *, resume: bool) -> AsyncIt
         earlier.note_configuration(request.store, cluster.attached, deployment.digest)
         done = earlier.judged_runs(resumed.assessment) if resumed else {}
         place = place_type(name, deployment, request, done, earlier.before_change(stored, deployment.digest))
+        place.consumer_caveats = caveats
         if not cluster.attached.platform:
             await place.exclude_harmful_cuts()
         yield place
+
+
+async def _survey(cluster: AttachedCluster) -> list[str]:
+    """Refuse a workload that has side effects, and return the plan's warnings about the cluster's consumers."""
+    try:
+        await refuse_side_effects(cluster)
+        return await consumer_caveats(cluster)
+    except ClusterError as error:
+        # A dry run may meet an unhealthy cluster. Each run repeats the survey before it writes.
+        return [f"The cluster's publications and consumers could not be listed: {error.message}."]
 
 
 def _attached_cluster(name: str) -> AttachedCluster:
@@ -149,6 +163,7 @@ class InPlace(AttachedPlace):
         super().__init__(name, deployment.subject, deployment.names, request)
         self.title = f"in place, on the attached cluster {name}"
         self.deployment = deployment
+        self.consumer_caveats: Sequence[str] = ()
         self._done = dict(done)
         self._before = before
         # How long to wait for the cluster to become healthy. This is shortened after a run that has already waited
@@ -300,6 +315,7 @@ class InPlace(AttachedPlace):
             caveats.append(_TOUR_MOVES)
         if any(map(may_diverge, steps)):
             caveats.append(_TOUR_DIVERGES)
+        caveats += self.consumer_caveats
         return replace(outline, failures=failures, caveat=" ".join(caveats))
 
     async def run(self, run: PlacedRun) -> RunEnd:

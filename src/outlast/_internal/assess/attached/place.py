@@ -193,6 +193,7 @@ class AttachedPlace(AssessedPlace):
         cluster = self.cluster()
         cluster.model = OutageModel(run.model_s, "the timeouts of the running cluster")
         cluster.sound_hosts = self._sound_hosts
+        cluster.is_scratch_copy = self.tries_fixes
         # This spec was built from the user's configuration files. Copy the settings and program versions from those
         # files to the cluster, because the explanation of a failed run needs them.
         if run.spec.system == SYSTEM:
@@ -213,7 +214,7 @@ class AttachedPlace(AssessedPlace):
         new_folder = partial(_new_folder, run.folder)
         request = RunRequest(run.seed, replay, lab=self.lab, new_folder=new_folder, say=say)
         async with cluster.reserve(faults=True):
-            if self.tries_fixes:  # only a copy can, and outlast collect has not seen a copy
+            if cluster.is_scratch_copy:  # outlast collect has not seen it
                 found = await server_review_notes(cluster, cluster.spec, self.request.ignore)
                 cluster.run_notes = {**cluster.run_notes, **found}
             result = await run_drill(

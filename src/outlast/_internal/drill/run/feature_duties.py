@@ -138,6 +138,8 @@ class FeatureDuties:
         return replace(duty, downtime_s=self._downtimes.longest_s(entry.route, step.since_ns))
 
     async def _server_duty(self, before: FeatureState, step: _StepEnd) -> HostDuty | None:
+        if before.kind is FeatureKind.CONSUMER and step.affected:
+            return None  # it may connect to the affected member, and wait for its return
         is_sync = before.kind is FeatureKind.SYNCHRONOUS
         async for since_ns in step.attempts(
             max(self._features.features_wait_s, self._cluster.model.outage_s)

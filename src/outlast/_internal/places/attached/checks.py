@@ -16,6 +16,7 @@ from outlast._internal.places.attached.cluster import AttachedServers
 from outlast._internal.places.attached.failover_checks import examine_failover
 from outlast._internal.places.attached.host_facts import observe_nodes
 from outlast._internal.places.attached.machines import Machines
+from outlast._internal.places.attached.side_effects import examine_side_effects
 from outlast._internal.places.attached.sync_mode import UNKNOWN, SyncReading
 from outlast._internal.postgres.servers.foreign_cluster import HIDDEN, ForeignCluster, describe
 from outlast._internal.postgres.servers.restricted_functions import PAUSED, RECEIVER, REPLICATION
@@ -49,6 +50,7 @@ async def examine_attached(cluster: AttachedServers) -> list[Diagnosis]:
         await _leader(cluster, found),
         *await _client_path(cluster),
         _failover(found, mine, refused),
+        await examine_side_effects(cluster),
         # Leave out unreachable servers here, because the check "servers answer" above reports them.
         *_remarks(describe(found.asked, [server for server in seen if server.survey], None).remarks),
         *await _machines_and_failover(cluster),

@@ -9,15 +9,16 @@ import asyncio
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import psycopg
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.base.documents import JSON
+from outlast._internal.base.errors import ClusterError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.lab.hosts.base import Lab
 from outlast._internal.lab.interfaces.base import ClusterView, OutageModel, Role, RouteView
@@ -25,14 +26,23 @@ from outlast._internal.lab.interfaces.credentials import Credentials
 from outlast._internal.places.attached.identity import IdentityCheck, ServerIdentity, Witness
 from outlast._internal.places.attached.spec import LOAD_NAME, AttachedNode, AttachedSpec
 from outlast._internal.places.attached.sync_mode import UNKNOWN, SyncReading, read_sync
+from outlast._internal.postgres.features import consumers
 from outlast._internal.postgres.features.archiving import RETRY_WAIT_S
 from outlast._internal.postgres.features.servers import FeaturedServers
 from outlast._internal.postgres.routes.connection import ROLES
 from outlast._internal.postgres.servers.any_encoding import open_connection
 from outlast._internal.postgres.servers.dsn import CONNECT_TIMEOUT_S, TCP_USER_TIMEOUT_MS
 from outlast._internal.postgres.servers.foreign_cluster import as_view, describe
-from outlast._internal.postgres.servers.remote_probe import LOOK_TIMEOUT_S, ProbedServer, ask, defaults
-from outlast._internal.postgres.servers.views import Connection, fetch_within
+from outlast._internal.postgres.servers.remote_probe import (
+    LOOK_TIMEOUT_S,
+    ProbedServer,
+    ask,
+    defaults,
+    one_line,
+)
+from outlast._internal.postgres.servers.restricted_functions import allowed_rows
+from outlast._internal.postgres.servers.views import Connection, fetch_within, within
+from outlast._internal.results.history.features import FeatureState
 
 if TYPE_CHECKING:
     from outlast._internal.drill.faults.base import Fault
@@ -65,6 +75,8 @@ class AttachedServers(FeaturedServers):
     """
     needs_candidate = True
     """Whether a fault requires a standby that could take over. It is off for a Kubernetes copy with one server."""
+    is_scratch_copy = False
+    """Whether Outlast made this cluster for an assessment. Its consumers are copies too, and need no protection."""
     is_load_paused = False
     """Whether the tour keeps the workload from committing, so that a standby can miss only the tour's markers."""
 
@@ -226,6 +238,34 @@ class AttachedServers(FeaturedServers):
                 f"{node} ignores connection options, so it may be a connection pooler rather than a server"
             )
         return connection
+
+    async def query_nodes(self, query: str, *, skips_down: bool = True) -> dict[str, list[tuple[Any, ...]]]:
+        """Run a query on the nodes, and return each node's rows. Raises ClusterError.
+
+        Args:
+            skips_down: Whether to leave out the standbys that cannot be reached. The primary must always answer.
+        """
+        names = list(self._nodes)
+        if skips_down:
+            view = await self.view()
+            if view.primary is None:
+                raise ClusterError("no node accepts writes")
+            names = [node.name for node in view.nodes if node.state != "unreachable"]
+        return {name: await self._query_node(name, query) for name in names}
+
+    async def _query_node(self, node: str, query: str) -> list[tuple[Any, ...]]:
+        timeout_s = scaled(LOOK_TIMEOUT_S)
+        try:
+            async with await self.connect(node, timeout_s=timeout_s) as connection:
+                return await within(connection, allowed_rows(connection, query), timeout_s)
+        except (psycopg.Error, OSError) as error:
+            raise ClusterError(f"cannot query {node}: {one_line(error)}") from error
+
+    async def streaming_consumers(self, *, skips_down: bool = False) -> Sequence[FeatureState]:
+        """Return the subscribers, WAL archivers and unattached standbys that stream now. Raises ClusterError."""
+        if self.is_scratch_copy:
+            return ()
+        return await consumers.streaming_consumers(partial(self.query_nodes, skips_down=skips_down))
 
     def pinned_dsn(self, node: str) -> str:
         """Return the connection string for a workload client that is pinned to one node."""

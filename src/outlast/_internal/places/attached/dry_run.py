@@ -17,10 +17,12 @@ from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.safety import adapted
 from outlast._internal.places.attached.attachment import amended
 from outlast._internal.places.attached.candidates import HINT, NoCandidateError
+from outlast._internal.places.attached.consumer_warnings import consumer_caveats
 from outlast._internal.places.attached.faults.guard import GuardedFault
 from outlast._internal.places.attached.faults.steps import actions_of
 from outlast._internal.places.attached.guarded import AttachedCluster, attached_cluster
 from outlast._internal.places.attached.machines import HERE
+from outlast._internal.places.attached.side_effects import refuse_side_effects
 from outlast._internal.places.attached.spec import GRANTS, REBUILDS
 from outlast._internal.places.attached.tour_actions import may_diverge, spelled_out, tour_obstacle
 from outlast._internal.places.attached.watchdog_resets import reset_warnings
@@ -49,7 +51,10 @@ async def dry_run(
     cluster = attached_cluster(
         cluster.lab, cluster.spec, amended(cluster.attached, allow=[*cluster.attached.allow, *needed])
     )
+    await refuse_side_effects(cluster)
     lines, machines = [GRANTS["load"]], cluster.machines
+    if plan:
+        lines += [f"warning: {caveat}" for caveat in await consumer_caveats(cluster)]
     try:
         if cluster.attached.faults:
             await machines.open(recover=False)

@@ -153,10 +153,12 @@ class AttachedCluster(AttachedServers):
 
     async def prepare_load(self, workloads: Sequence[WorkloadSpec] = ()) -> None:
         """Check that the workloads can run here, and create their schema unless this command has already done so."""
-        from outlast._internal.places.attached import session
+        from outlast._internal.places.attached import session, side_effects
 
         for workload in workloads:
             session.check_relayed(workload, self.attached, self.relayed_timeouts)
+            if workload.params.get("wal_bytes"):
+                await side_effects.refuse_side_effects(self, emits_messages=True)
         await session.prepare_load(self)
         session.require_confined(self, workloads)
         if workloads:

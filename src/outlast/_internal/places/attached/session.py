@@ -29,6 +29,8 @@ from outlast._internal.lab.clusters.lookup import write_spec
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.places.attached import load_schema
 from outlast._internal.places.attached.cluster import IN_SCHEMA, AttachedServers
+from outlast._internal.places.attached.consumer_warnings import watch_consumers
+from outlast._internal.places.attached.side_effects import refuse_side_effects
 from outlast._internal.places.attached.spec import (
     ATTACHED_NAME,
     LOAD_NAME,
@@ -105,6 +107,7 @@ async def session(cluster: AttachedServers, *, faults: bool) -> AsyncIterator[No
             agent processes on the machines. They first undo what a killed run left behind.
     """
     async with reserved(cluster), contextlib.AsyncExitStack() as stack:
+        await stack.enter_async_context(watch_consumers(cluster))
         if isinstance(cluster, HasJanitor):
             await stack.enter_async_context(cluster.guarded_by_janitor())
         stack.push_async_callback(lambda: asyncio.shield(_clean_up(cluster)))
@@ -182,6 +185,7 @@ async def prepare_load(cluster: AttachedServers) -> None:
     user = conninfo_to_dict(cluster.attached.clients).get("user")
     try:
         async with await _primary(cluster, IDLE_TIMEOUT_S) as primary:
+            await refuse_side_effects(cluster)
             await _wait_until_unused(primary)
             standbys = await within(primary, standby_views(primary), scaled(SQL_TIMEOUT_S))
             is_shown = any(standby.state for standby in standbys)

@@ -74,8 +74,11 @@ OTHER_WRITERS: Final = "other-writers"
 REBUILDS: Final = "rebuilds"
 """The permission to let nodes diverge, in the tour or through a known Patroni bug. They may then need a rebuild."""
 
-PERMISSIONS: Final = (
-    f"{', '.join(GRANTS)}, faults=NAME, {ALL_FAULTS}, shared=HOST, {OTHER_WRITERS}, {REBUILDS}"
+SIDE_EFFECTS: Final = "side-effects"
+"""The permission to run a workload whose rows reach a logical consumer, or whose tables fire an event trigger."""
+
+PERMISSIONS: Final = ", ".join(
+    [*GRANTS, "faults=NAME", ALL_FAULTS, "shared=HOST", OTHER_WRITERS, REBUILDS, SIDE_EFFECTS]
 )
 """Everything that ``--allow`` accepts, for messages."""
 
@@ -120,7 +123,7 @@ def _grants(value: object) -> tuple[str, ...]:
         raise ValueError(f"must be a list, got {kind_of(value)}")
     grants: list[str] = []
     for word in (word.strip() for entry in value for word in str(entry).split(",")):
-        if word in GRANTS or word in (OTHER_WRITERS, REBUILDS):
+        if word in GRANTS or word in (OTHER_WRITERS, REBUILDS, SIDE_EFFECTS):
             grants.append(word)
             continue
         continues = "=" not in word and bool(grants) and "=" in grants[-1]

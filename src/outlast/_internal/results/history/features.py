@@ -17,7 +17,7 @@ ARCHIVES: Final = "archives"
 class FeatureKind(StrEnum):
     """A kind of cluster feature that a run observes.
 
-    Standbys are not listed, because the recovery check covers them.
+    The cluster's own standbys are not listed, because the recovery check covers them.
     """
 
     SYNCHRONOUS = "synchronous"
@@ -28,6 +28,7 @@ class FeatureKind(StrEnum):
     ARCHIVING = "archiving"
     LOGICAL_SLOT = "logical-slot"
     PHYSICAL_SLOT = "physical-slot"
+    CONSUMER = "consumer"
 
 
 SLOT_KINDS: Final = (FeatureKind.LOGICAL_SLOT, FeatureKind.PHYSICAL_SLOT)
@@ -52,7 +53,7 @@ class FeatureState:
     Attributes:
         name: A noun phrase that identifies the feature, such as "the logical slot orders".
         level: 0 if the feature does not work, and otherwise 1. For synchronous replication, the level is the
-            number of standbys that confirm each commit.
+            number of standbys that confirm each commit. For a consumer, it is the number of its connections.
         detail: What was observed, as a clause.
         advice: What the user should check if the feature stops working.
         level_max: The highest level that the remaining standbys allow, or None if the level does not depend on

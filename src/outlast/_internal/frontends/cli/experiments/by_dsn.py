@@ -25,7 +25,7 @@ allow_option = click.option(
     multiple=True,
     metavar="WHAT",
     help="Actions to allow on an existing cluster: load, switchover, faults=NAME,…, faults=all, shared=HOST, "
-    "other-writers, rebuilds",
+    "other-writers, rebuilds, side-effects",
 )
 
 

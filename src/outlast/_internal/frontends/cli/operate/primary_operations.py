@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from contextlib import AbstractAsyncContextManager, nullcontext
 from typing import TYPE_CHECKING, Final
 
 import click
@@ -37,7 +38,8 @@ async def switchover(lab: str | None, target: str | None, as_json: bool) -> None
         raise UnavailableError(f"{cluster.spec.system} does not support switchover")
     if target is not None:
         operate.known(cluster, target)
-    await _move(cluster, "switchover", lambda: cluster.switchover(target), as_json)
+    async with _watch_consumers(cluster):
+        await _move(cluster, "switchover", lambda: cluster.switchover(target), as_json)
 
 
 @click.command()
@@ -74,6 +76,14 @@ async def restart(lab: str | None, nodes: tuple[str, ...], as_json: bool) -> Non
         print_json({"lab": cluster.lab.name, "restarted": done, "took_s": took_s})
     else:
         say(f"restarted {', '.join(order)} in {took_s:.1f} s")
+
+
+def _watch_consumers(cluster: Cluster) -> AbstractAsyncContextManager[None]:
+    # Imported here, because the other commands do not need the code for attached clusters.
+    from outlast._internal.places.attached.cluster import AttachedServers
+    from outlast._internal.places.attached.consumer_warnings import watch_consumers
+
+    return watch_consumers(cluster) if isinstance(cluster, AttachedServers) else nullcontext()
 
 
 async def _move(cluster: Cluster, what: str, move: Callable[[], Awaitable[str]], as_json: bool) -> None:

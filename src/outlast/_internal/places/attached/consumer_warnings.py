@@ -1,0 +1,72 @@
+"""Warns about an attached cluster's replication consumers, before and after a command disrupts them.
+
+A drill also judges them, in its ``still_works`` check. These warnings cover plans, and commands without a verdict.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+from collections.abc import AsyncIterator, Sequence
+from typing import Final
+
+from outlast._internal.base.errors import ClusterError, OutlastError
+from outlast._internal.base.wording import joined
+from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.places.attached.cluster import AttachedServers
+from outlast._internal.postgres.features.consumers import consumer_again
+from outlast._internal.results.history.features import FeatureState
+
+LOG: Final = logging.getLogger("outlast.plugins.attached")
+
+RECONNECT_TIMEOUT_S: Final = 12.0
+"""Covers two attempts of a subscriber, pg_recvlogical or pg_receivewal, which each retry after 5 s."""
+_LOGICAL_SLOTS: Final = (
+    "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical' AND NOT temporary"
+)
+
+
+async def consumer_caveats(cluster: AttachedServers) -> list[str]:
+    """Return sentences for a plan, about what a failover would do to the consumers. Raises ClusterError."""
+    caveats = []
+    if consumers := await cluster.streaming_consumers(skips_down=True):
+        names = joined([consumer.name for consumer in consumers])
+        caveats.append(f"The failures interrupt {names}. A run fails unless the streaming resumes by itself.")
+    slots_by_node = await cluster.query_nodes(_LOGICAL_SLOTS)
+    for row in sorted(set().union(*slots_by_node.values())):
+        if lacking := [node for node, slots in slots_by_node.items() if row not in slots]:
+            caveats.append(
+                f"The logical slot {row[0]} does not exist on {joined(lacking)}. After a failover, its consumer "
+                "may stop for good, and have to copy its data again."
+            )
+    return caveats
+
+
+@contextlib.asynccontextmanager
+async def watch_consumers(cluster: AttachedServers) -> AsyncIterator[None]:
+    """Warn about each consumer that streamed before a with block, and does not stream after it."""
+    before: Sequence[FeatureState] = ()
+    # `outlast heal` must also work on a cluster that is down.
+    with contextlib.suppress(OutlastError):
+        before = await cluster.streaming_consumers()
+    try:
+        yield
+    finally:
+        if before:
+            await _warn_of_stopped(cluster, before)
+
+
+async def _warn_of_stopped(cluster: AttachedServers, before: Sequence[FeatureState]) -> None:
+    stopped = list(before)
+
+    async def unmet() -> str:
+        nonlocal stopped
+        with contextlib.suppress(ClusterError):
+            streaming = await cluster.streaming_consumers(skips_down=True)
+            stopped = [old for old in before if consumer_again(old, streaming).level < old.level]
+        return ", ".join(consumer.name for consumer in stopped)
+
+    with contextlib.suppress(OutlastError):
+        await wait_for(unmet, RECONNECT_TIMEOUT_S, "the consumers to stream again")
+    for consumer in stopped:
+        LOG.warning("warning: %s has not resumed streaming\nhint: %s", consumer.name, consumer.advice)

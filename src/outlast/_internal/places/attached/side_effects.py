@@ -1,0 +1,119 @@
+"""Finds what the workload's tables and writes would reach outside their schema, before anything is written.
+
+Publications, logical slots and event triggers belong to one database, so a workload in another database reaches none
+of them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from outlast._internal.base.errors import ClusterError, UnavailableError
+from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis
+from outlast._internal.places.attached.cluster import AttachedServers
+from outlast._internal.places.attached.spec import SIDE_EFFECTS, AttachedSpec
+
+_CHECK: Final = "side effects"
+
+# pgoutput sends only the rows of publications, but it can send every logical message. Other plugins send everything,
+# unless their consumer asks for a filter, which the server does not show.
+_LISTENERS: Final = """
+SELECT 'publication', quote_ident(pubname) FROM pg_publication WHERE puballtables
+UNION ALL
+SELECT CASE plugin WHEN 'pgoutput' THEN 'pgoutput slot' ELSE 'slot' END, format('%s (%s)', slot_name, plugin)
+FROM pg_replication_slots WHERE database = current_database()
+UNION ALL
+SELECT 'hidden slots', quote_ident(current_user) WHERE current_setting('wal_level') = 'logical'
+  AND NOT (has_table_privilege('pg_catalog.pg_replication_slots', 'SELECT')
+    AND has_function_privilege('pg_get_replication_slots()', 'EXECUTE'))
+UNION ALL
+SELECT 'event trigger', quote_ident(evtname) FROM pg_event_trigger
+WHERE evtenabled <> 'D' AND evtevent <> 'login' AND (evttags IS NULL OR EXISTS (
+  SELECT FROM unnest(evttags) AS tag WHERE tag ~ '^([A-Z]+ (SCHEMA|TABLE|INDEX|SEQUENCE|OWNED)|COMMENT|GRANT)$'))
+"""
+_EFFECTS: Final = {
+    "publication": "the publication {} is FOR ALL TABLES, so its subscribers would stop at the workload's first row",
+    "slot": "the logical slot {} would pass the workload's rows to its consumer",
+    "pgoutput slot": "the logical slot {} could pass the messages of wal_bytes to its consumer",
+    "hidden slots": "{} may not read pg_replication_slots, so an unseen consumer could receive the workload's rows",
+    "event trigger": "the event trigger {} would fire for the workload's tables",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class SideEffect:
+    """One effect of the workload outside its schema.
+
+    Attributes:
+        is_harmful: Whether it is known to break something, so that no permission allows it.
+    """
+
+    description: str
+    is_harmful: bool
+
+
+async def find_side_effects(cluster: AttachedServers, *, emits_messages: bool = False) -> list[SideEffect]:
+    """Ask every node, because a standby can have logical slots of its own. Raises ClusterError.
+
+    Args:
+        emits_messages: Whether a workload writes logical decoding messages as well as rows.
+    """
+    listeners = set()
+    for rows in (await cluster.query_nodes(_LISTENERS)).values():
+        listeners.update(rows)
+    effects = []
+    for kind, name in sorted(listeners):
+        if kind != "pgoutput slot" or emits_messages:
+            effects.append(SideEffect(_EFFECTS[kind].format(name), is_harmful=kind == "publication"))
+    return effects
+
+
+async def refuse_side_effects(cluster: AttachedServers, *, emits_messages: bool = False) -> None:
+    """Raise UnavailableError if the workload would have an effect that the user has not allowed."""
+    if cluster.is_scratch_copy:
+        return
+    attached = cluster.attached
+    effects = await find_side_effects(cluster, emits_messages=emits_messages)
+    if refused := _refused(effects, attached):
+        raise UnavailableError(
+            f"cannot run a workload in the database {attached.database} of {attached.name}: {_describe(refused)}",
+            hint=_way_around(refused, attached),
+        )
+
+
+async def examine_side_effects(cluster: AttachedServers) -> Diagnosis:
+    """Return the check for ``outlast doctor``. It fails only on a cluster that is meant to take a workload."""
+    attached = cluster.attached
+    try:
+        effects = await find_side_effects(cluster)
+    except ClusterError as error:
+        return Diagnosis(_CHECK, CheckState.UNSEEN, f"not checked: {error.message}")
+    if refused := _refused(effects, attached):
+        state = CheckState.BAD if attached.allows("load") else CheckState.NOTE
+        observed = f"no workload can run in the database {attached.database}: {_describe(refused)}"
+        return Diagnosis(_CHECK, state, observed, _way_around(refused, attached))
+    if effects:
+        return Diagnosis(_CHECK, CheckState.NOTE, f"as you have allowed, {_describe(effects)}")
+    observed = "a workload would reach no publication, logical consumer or event trigger"
+    return Diagnosis(_CHECK, CheckState.OK, observed)
+
+
+def _refused(effects: Sequence[SideEffect], attached: AttachedSpec) -> list[SideEffect]:
+    return [effect for effect in effects if effect.is_harmful or not attached.allows(SIDE_EFFECTS)]
+
+
+def _describe(effects: Sequence[SideEffect]) -> str:
+    return "; ".join(effect.description for effect in effects)
+
+
+def _way_around(refused: Sequence[SideEffect], attached: AttachedSpec) -> str:
+    keys = "`database`, and the dbname in `clients`," if attached.clients else "`database`"
+    hint = (
+        "give the workload a database of its own: run CREATE DATABASE outlast TEMPLATE template0, "
+        f"set {keys} in the cluster file to outlast, and attach that file again (with --dsn, change its dbname)"
+    )
+    if any(effect.is_harmful for effect in refused):
+        return hint
+    return f"{hint}. If this does no harm, add --allow {SIDE_EFFECTS} to your other permissions instead"

@@ -1,0 +1,121 @@
+"""Probes the replication clients that are not members of the cluster, such as subscribers and pg_receivewal.
+
+A slot that survives a failover does not show that anything reads from it, so this module looks at the connections.
+A consumer may stream from any node, and may move to another.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import defaultdict
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import replace
+from typing import Any, Final, NamedTuple
+
+from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.base.wording import joined
+from outlast._internal.postgres.servers.wal_consumers import SENDERS
+from outlast._internal.results.history.features import FeatureKind, FeatureState, feature_name
+
+STEADY_S: Final = 1.0
+"""How long a connection must last. A subscriber that fails on a change connects every few seconds, but only briefly."""
+
+NodeQuery = Callable[[str], Awaitable[Mapping[str, Sequence[tuple[Any, ...]]]]]
+"""Runs a query on the nodes, and returns the rows by node. Raises ClusterError."""
+
+# Base backups and a subscription's first copy of a table end by themselves. A connection that has been silent since
+# the same standby opened another is dead. Without pg_monitor, the state and the times are NULL.
+_STREAMS: Final = f"""
+SELECT sender.pid, sender.kind, sender.application_name, coalesce(slot.slot_name::text, '')
+FROM {SENDERS} AS sender
+LEFT JOIN pg_replication_slots AS slot ON slot.active_pid = sender.pid AND NOT slot.temporary
+WHERE sender.kind <> 'backup' AND coalesce(sender.state, 'streaming') = 'streaming'
+  AND coalesce(slot.slot_name::text, '') !~ '^pg_[0-9]+_sync_'
+  AND NOT (sender.kind = 'standby' AND slot.slot_name IS NULL AND EXISTS (
+    SELECT FROM pg_stat_replication AS newer
+    WHERE (newer.application_name, newer.client_addr) = (sender.application_name, sender.client_addr)
+      AND newer.backend_start > greatest(sender.backend_start, sender.reply_time)))
+UNION ALL
+SELECT 0, 'receiver', '', '' WHERE pg_is_in_recovery()
+"""
+_OTHER_STANDBYS: Final = "replication to the standbys that are not attached"
+_LOGICAL_ADVICE: Final = (
+    "To repair {name}, read its log for the error, and connect it to the primary, best through the clients' entry "
+    "point. For a subscriber, use ALTER SUBSCRIPTION ... CONNECTION. Start a program that has exited. If the primary "
+    "lacks the slot, create it with pg_create_logical_replication_slot, and copy the data again, because the "
+    "changes in between are missing. A slot that nothing reads makes its node keep all WAL, so drop any that is left "
+    "on a former primary."
+)
+_PHYSICAL_ADVICE: Final = (
+    "To repair {name}, read the client's log for the error, and connect it to the primary, best through the clients' "
+    "entry point. Start a program that has exited. If the primary lacks its slot, create it with "
+    "pg_create_physical_replication_slot. If the client has missed WAL, or has WAL of an abandoned timeline, "
+    "take a new base backup."
+)
+
+
+class _Stream(NamedTuple):
+    """One end of a replication connection. ``kind`` is that of ``SENDERS``, or "receiver" on a standby."""
+
+    node: str
+    pid: int
+    kind: str
+    application: str
+    slot: str
+
+
+async def streaming_consumers(query_nodes: NodeQuery) -> list[FeatureState]:
+    """Return the consumers that stream steadily. Each ``level`` is the number of connections. Raises ClusterError."""
+    first = await _streams(query_nodes)
+    if not _consumers(first):
+        return []
+    await asyncio.sleep(scaled(STEADY_S))
+    second = await _streams(query_nodes)
+    return _consumers([stream for stream in second if stream in first])
+
+
+def consumer_again(old: FeatureState, streaming: Sequence[FeatureState]) -> FeatureState:
+    """Return the current state of a consumer that streamed earlier."""
+    for state in streaming:
+        if state.name != old.name:
+            continue
+        if state.level < old.level:
+            return replace(state, detail=f"only {state.level} of its {old.level} connections stream")
+        return state
+    return replace(old, level=0, detail="it streams from no node")
+
+
+async def _streams(query_nodes: NodeQuery) -> list[_Stream]:
+    streams = []
+    for node, rows in (await query_nodes(_STREAMS)).items():
+        streams += [_Stream(node, *row) for row in rows]
+    return streams
+
+
+def _consumers(streams: Sequence[_Stream]) -> list[FeatureState]:
+    by_name: dict[str, list[_Stream]] = defaultdict(list)
+    # Standbys often share a name, so the unattached ones are counted: each member accounts for one connection.
+    other_standbys = 0
+    for stream in streams:
+        if stream.kind in ("logical", "archiver"):
+            by_name[stream.slot or stream.application or "without a name"].append(stream)
+        elif stream.kind == "receiver":
+            other_standbys -= 1
+        else:
+            other_standbys += 1
+    states = [_named_consumer(name, by_name[name]) for name in sorted(by_name)]
+    if other_standbys > 0:
+        advice = _PHYSICAL_ADVICE.format(name=_OTHER_STANDBYS)
+        states.append(
+            FeatureState(FeatureKind.CONSUMER, _OTHER_STANDBYS, other_standbys, "it streams", advice)
+        )
+    return states
+
+
+def _named_consumer(subject: str, streams: Sequence[_Stream]) -> FeatureState:
+    name = feature_name(FeatureKind.CONSUMER, subject)
+    sources = joined(sorted({stream.node for stream in streams}))
+    advice = _LOGICAL_ADVICE if streams[0].kind == "logical" else _PHYSICAL_ADVICE
+    return FeatureState(
+        FeatureKind.CONSUMER, name, len(streams), f"it streams from {sources}", advice.format(name=name)
+    )

@@ -1,0 +1,179 @@
+"""What a workload would reach on real servers, and whether their consumers still stream."""
+
+import asyncio
+import re
+from pathlib import Path
+
+import psycopg
+import pytest
+from plain_servers import plain_servers
+from program import outlast
+from strangers import write_json
+from waiting import until
+
+from outlast._internal.base.clock import now_ns
+from outlast._internal.lab.clusters import lookup
+from outlast._internal.places.attached import consumer_warnings
+from outlast._internal.postgres.servers.timeline_marks import TIMELINE_TABLE
+
+pytestmark = [pytest.mark.lab, pytest.mark.xdist_group("side-effects")]
+
+UPGRADING = Path(__file__).parents[4] / "docs" / "upgrading.md"
+AUDIT = (
+    "CREATE TABLE audit (tag text)",
+    "CREATE FUNCTION audit() RETURNS event_trigger LANGUAGE plpgsql SECURITY DEFINER "
+    "AS 'BEGIN INSERT INTO public.audit VALUES (tg_tag); END'",
+)
+
+
+@pytest.fixture
+def servers(tmp_path):
+    with plain_servers(tmp_path) as running:
+        running.sql("CREATE ROLE plain LOGIN", "CREATE TABLE orders (id int PRIMARY KEY)")
+        running.settle()
+        yield running
+        outlast("detach", "shop")
+
+
+def attach(servers, *allow, nodes=("db1", "db2"), **keys):
+    listed = [{"name": name, "host": "127.0.0.1", "port": servers.ports[name]} for name in nodes]
+    document = {"name": "shop", "nodes": listed, "user": "postgres", "database": "postgres"}
+    file = write_json(servers.folder / "shop.json", document | {"allow": ["load", *allow]} | keys)
+    attached = outlast("attach", file)
+    assert attached.code == 0, attached
+    return lookup.attach("shop", lookup.LOOK)
+
+
+def run_workload(servers, **params):
+    drill = {"name": "writes", "workload": {"append": {"clients": 1, "rate": 20, **params}}, "duration": 1}
+    return outlast("drill", write_json(servers.folder / "writes.json", drill), "--lab", "shop")
+
+
+def on_subscriber(servers, statement):
+    with psycopg.connect(servers.dsn("db1", user="postgres"), dbname="copy", autocommit=True) as connection:
+        cursor = connection.execute(statement)
+        return cursor.fetchall() if cursor.description else []
+
+
+def subscribe(servers, tables):
+    servers.sql(
+        "CREATE DATABASE copy",
+        f"CREATE PUBLICATION feed FOR {tables}",
+        "SELECT pg_create_logical_replication_slot('warehouse', 'pgoutput')",
+        "ALTER SYSTEM SET wal_retrieve_retry_interval = '200ms'",
+        "SELECT pg_reload_conf()",
+    )
+    on_subscriber(servers, "CREATE TABLE orders (id int PRIMARY KEY)")
+    on_subscriber(
+        servers,
+        f"CREATE SUBSCRIPTION warehouse CONNECTION '{servers.dsn('db1', user='postgres')}' PUBLICATION feed "
+        "WITH (create_slot = false, copy_data = false)",
+    )
+    assert_order_arrives(servers, 1)
+
+
+def assert_order_arrives(servers, number):
+    servers.sql(f"INSERT INTO orders VALUES ({number})")
+    until(lambda: (number,) in on_subscriber(servers, "SELECT id FROM orders"), f"order {number}")
+
+
+def levels_now(cluster, before):
+    return {state.name: state.level for state in asyncio.run(cluster.recheck_features(before, now_ns()))}
+
+
+def test_a_publication_of_all_tables_is_refused_and_the_hint_gets_around_it(servers):
+    subscribe(servers, "ALL TABLES")
+    attach(servers, "side-effects", "faults=all")
+    refused = run_workload(servers)
+    for done in (
+        refused,
+        outlast("doctor", "--lab", "shop"),
+        outlast("assess", "shop", "--in-place", "--dry-run"),
+    ):
+        assert done.code != 0
+        assert "the publication feed is FOR ALL TABLES" in " ".join((done.out + done.err).split())
+
+    servers.sql(re.search(r"CREATE\s+DATABASE[^,]+", refused.err)[0])
+    servers.settle()
+    attach(servers, database="outlast")
+    assert run_workload(servers).code == 0
+    assert_order_arrives(servers, 2)
+
+
+def test_a_publication_of_named_tables_is_reached_only_by_logical_messages(servers):
+    subscribe(servers, "TABLE orders")
+    cluster = attach(servers)
+    assert run_workload(servers).code == 0
+    assert "wal_bytes" in run_workload(servers, wal_bytes=100).err
+    assert_order_arrives(servers, 2)
+    interrupted, at_risk = asyncio.run(consumer_warnings.consumer_caveats(cluster))
+    assert "the consumer warehouse" in interrupted
+    assert "slot warehouse does not exist on db2" in at_risk
+
+
+def test_an_event_trigger_fires_only_with_consent(servers):
+    servers.sql(
+        *AUDIT,
+        "CREATE EVENT TRIGGER views ON ddl_command_end WHEN TAG IN ('CREATE VIEW') EXECUTE FUNCTION audit()",
+        "CREATE EVENT TRIGGER everything ON ddl_command_end EXECUTE FUNCTION audit()",
+    )
+    attach(servers)
+    refused = run_workload(servers)
+    assert "everything" in refused.err and "views" not in refused.err
+    assert servers.sql("SELECT * FROM audit") == []
+
+    attach(servers, "side-effects")
+    assert run_workload(servers).code == 0
+    assert ("CREATE TABLE",) in servers.sql("SELECT * FROM audit")
+
+
+def test_slots_that_the_user_cannot_see_need_consent(servers):
+    servers.sql("REVOKE SELECT ON pg_replication_slots FROM PUBLIC")
+    attach(servers, user="app")
+    assert "app may not read pg_replication_slots" in " ".join(run_workload(servers).err.split())
+
+
+@pytest.mark.parametrize("user", ["app", "plain"])
+def test_a_subscriber_that_keeps_failing_is_noticed_and_the_upgrade_notes_repair_it(servers, user):
+    subscribe(servers, "ALL TABLES")
+    cluster = attach(servers, user=user)
+    before = asyncio.run(cluster.feature_states())
+    servers.sql(
+        "CREATE SCHEMA outlast_load",
+        "CREATE TABLE outlast_load.outlast_append AS SELECT 1::bigint AS id",
+        f"CREATE TABLE outlast_load.{TIMELINE_TABLE} AS SELECT 1 AS timeline",
+        "DROP SCHEMA outlast_load CASCADE",
+        "INSERT INTO orders VALUES (2)",
+    )
+    assert levels_now(cluster, before) == {"the logical slot warehouse": 1, "the consumer warehouse": 0}
+
+    on_subscriber(servers, re.search(r"CREATE SCHEMA outlast_load;[^`]+", UPGRADING.read_text())[0])
+    assert_order_arrives(servers, 3)
+    on_subscriber(servers, "DROP SCHEMA outlast_load CASCADE")
+    assert_order_arrives(servers, 4)
+    assert on_subscriber(servers, "SELECT count(*) FROM orders") == [(4,)]
+    assert levels_now(cluster, before)["the consumer warehouse"] == 1
+
+
+def test_an_archiver_and_an_unattached_standby_must_stream_again(servers, tmp_path):
+    cluster = attach(servers, nodes=["db1"])
+    (tmp_path / "wal").mkdir()
+    with servers.client("pg_receivewal", "barman", "-D", tmp_path / "wal"):
+        before = asyncio.run(cluster.feature_states())
+    standbys = "replication to the standbys that are not attached"
+    assert levels_now(cluster, before) == {"the consumer barman": 0, standbys: 1}
+    servers.stop("db2")
+    assert levels_now(cluster, before)[standbys] == 0
+    servers.start("db2")
+
+
+def test_a_command_without_a_verdict_warns_of_a_stopped_consumer(servers, monkeypatch, caplog):
+    monkeypatch.setattr(consumer_warnings, "RECONNECT_TIMEOUT_S", 0.1)
+    subscribe(servers, "TABLE orders")
+
+    async def stop_subscriber(cluster):
+        async with cluster.reserve(faults=False):
+            on_subscriber(servers, "DROP SUBSCRIPTION warehouse")
+
+    asyncio.run(stop_subscriber(attach(servers)))
+    assert "the consumer warehouse has not resumed streaming" in caplog.text
