@@ -151,6 +151,23 @@ session eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiIxIn0.§
 """
 
 _FORMS_IN_LOGS = r"""
+# Tables
+| db.password | § |
+|db.password|§|
+ db.password     | §
+db1  | 12:00:01 INFO  | 3 | db.password | two § | file |
+│ api.token │ § │
+| `PGPASSWORD` | `§` |
+| Admin password | § |
+<tr><td>db.password</td><td>§</td></tr>
+[main] config db.password      §      (from the environment)
+password......§
+12:00:01 DEBUG com.zaxxer.hikari.HikariConfig - password........................"§"
+Replication password . . . . : §
+password: ...... §
+client_secret ------ §
+db.password -> §
+db.password,§
 # Encoded text
 {"log":"LOG,00000,\"parameter \"\"app.jwt_secret\"\" changed to \"\"two §\"\"\",,,\n"}
 {"log":"LOG,\"body {\"\"password\"\": \"\"§\"\"}\",,"}
@@ -242,6 +259,20 @@ ssh -i /var/lib/postgresql/.ssh/id_ed25519 -p 22 db2
 """
 
 _ORDINARY_IN_LOGS = r"""
+db1  | FATAL:  password authentication failed for user "app"
+| 12:00:01 | password authentication failed | db1 |
+| password_encryption | scram-sha-256 |
+| db.password |        | default |
+password | text | not null
+token_api_1  | ready
+secrets-1  | 2026-01-01T12:00:00Z started
+cat /etc/passwd | grep postgres
+echo $PGPASSWORD | md5sum
+Checking password...... ok
+wrong password... retrying
+password........................<masked>
+Permission denied (publickey,password,keyboard-interactive).
+host  all  all  10.0.0.0/8  password  clientcert=verify-ca
 Error: secret "shop-superuser" not found
 DETAIL:  Token "x" is invalid.
 Truncating auth_pass to 8 characters

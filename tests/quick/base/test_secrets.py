@@ -97,6 +97,14 @@ def test_a_diff_omits_every_line_with_a_secret():
         ("\x1b[36mpassword\x1b[0m=\x1b[35m§ a=b", "zebra"),
         ("a\n§\nb", "-----BEGIN PRIVATE KEY-----\nAAAA\nBBBB\n-----END PRIVATE KEY-----"),
         ("[global]\rrepo1-cipher-pass=§\rrepo1-path=/a\r", "two words"),
+        ("| db.password | § | file |", "two wo|rds"),
+        ("| password | § |", "zebra"),
+        ("INFO: db.password\t§", "zebra"),
+        ("pool - password......§\nport......5432", "X"),
+        (
+            " name | password | port\n------+----------+---\n app  | §    | 1\n web  | §    | 2\n(2 rows)",
+            "zebra",
+        ),
         ("Host=a;Password=§;User ID=b", "two words"),
         ("Login(password=§, user=b) was refused", "two words"),
         ("{Host:a Password:§ User:b}", "two words"),
@@ -116,7 +124,22 @@ def test_all_of_a_secret_argument_is_hidden(form):
 
 
 @pytest.mark.parametrize(
-    "piece", ["password=", "token: a, ", "://a:", "eyJ-", "a", " ", '"', "user \n", '\\""%25', ";pwd=a b"]
+    "piece",
+    [
+        "password=",
+        "token: a, ",
+        "://a:",
+        "eyJ-",
+        "a",
+        " ",
+        '"',
+        "user \n",
+        '\\""%25',
+        ";pwd=a b",
+        "a pwd | ",
+        "pwd... ",
+        ".",
+    ],
 )
 def test_the_search_takes_linear_time(piece):
     def cpu_s(chars: int) -> float:

@@ -8,7 +8,16 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final
 from urllib.parse import quote
 
-from outlast._internal.base.secrets import commands, encodings, formats, names, settings, shapes, values
+from outlast._internal.base.secrets import (
+    commands,
+    encodings,
+    formats,
+    names,
+    settings,
+    shapes,
+    tables,
+    values,
+)
 from outlast._internal.base.secrets.source import SecretPlace, SourceText
 
 _MAX_LAYERS: Final = 3
@@ -33,11 +42,19 @@ def find_in_log(text: str) -> list[SecretPlace]:
 
 def _in_layers(source: SourceText, layers: int) -> list[SecretPlace]:
     """Return the secrets of a message, and those of the encoded texts in it."""
-    places = _as_written(source)
+    places = [*_as_written(source), *_in_tables(source)]
     if layers:
         for part in encodings.decoded_parts(source):
             places += map(part.in_message, _in_layers(SourceText("", part.text), layers - 1))
     return _merged(places)
+
+
+def _in_tables(source: SourceText) -> list[SecretPlace]:
+    """Return the secrets in a message's tables. A cell may hold more than what another search finds in it."""
+    if not source.has_any(names.CUES):
+        return []
+    places = [*tables.in_rows(source), *tables.in_columns(source)]
+    return [place for place in places if _is_literal(source, place)]
 
 
 def _merged(places: Iterable[SecretPlace]) -> list[SecretPlace]:
