@@ -40,6 +40,20 @@ def timeouts() -> tuple[int, int]:
     return int(demote_ms), int(fence_s)
 
 
+def check_dump_is_kept(report: str) -> None:
+    """Neither the command that reloads db2 nor the one that recreates it goes on at a file in backup_directory."""
+    directory = compose("exec", "-T", "db2", "pg_autoctl", "config", "get", "replication.backup_directory")
+    dump = f"{directory.strip()}/nightly.dump"
+    compose("exec", "-T", "db2", "touch", dump)
+    lines = report.replace("SERVICE", "db2").splitlines()
+    commands = [line for line in lines if " db2 sh -c " in line]
+    assert ["--force-recreate" in command for command in commands] == [False, True]
+    for command in commands:
+        done = subprocess.run(["sh", "-c", command], capture_output=True, text=True, check=False)
+        assert done.returncode == 1 and "would erase" in done.stderr
+    compose("exec", "-T", "db2", "rm", dump)
+
+
 def test_the_commands_and_the_patch_both_shorten_a_slow_failover() -> None:
     try:
         compose("build")
@@ -56,6 +70,7 @@ def test_the_commands_and_the_patch_both_shorten_a_slow_failover() -> None:
                 subprocess.run(["sh", "-c", line], check=True)
         demote_ms, fence_s = timeouts()
         assert demote_ms < 30_000 and fence_s < 20
+        check_dump_is_kept(done.out)
         compose("down", "--volumes", "--timeout=1")
         compose("up", "--detach")
         assert timeouts() == (demote_ms, fence_s)

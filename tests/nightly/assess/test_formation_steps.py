@@ -2,14 +2,18 @@
 
 import asyncio
 import re
+from types import SimpleNamespace
 
 import pytest
 from formation_files import DATA, NODES, write_formation
 from program import outlast
 from skips import needs
 
+from outlast._internal.assess.compose.autoctl_fix import AutoctlChange
+from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.lab.clusters import lookup
 from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.places.as_written.reading.reader import stack_of
 from outlast._internal.places.as_written.remedies.fixes import changes_of
 from outlast._internal.places.as_written.remedies.setting_edits import setting_changes
 from outlast._internal.places.as_written.sandbox.hosts import run_on
@@ -53,6 +57,34 @@ async def expect_logged(cluster, pattern):
     await wait_for(silent, 20, f"every keeper to log {pattern}")
 
 
+async def expect_dump_kept(cluster, steps):
+    """Check that each form of the step that reloads pg_autoctl stops at a file in backup_directory."""
+    dump = "/var/lib/postgresql/backup/node_1/.nightly.dump"
+    await run(cluster, "db1", "touch", dump)
+    loose = [step for change in setting_changes(cluster.spec, fix("on", 25)) for step in change.steps]
+    for user, own in (("root", steps), ("postgres", loose)):
+        (step,) = (step for step in own if "config set" in step)
+        command = re.split(", run(?: as root)?: ", step)[1]
+        argv = ("env", f"PGDATA=/{DATA}", "sh", "-c", command)
+        done = await run_on(cluster.lab.hosts["db1"], *argv, user=user, timeout_s=90)
+        assert done.code == 1 and "would erase what is in /var/lib/postgresql/backup/node_1" in done.stderr
+    await run(cluster, "db1", "rm", dump)
+
+
+async def expect_hook_keeps_a_later_priority(cluster):
+    """Run a Compose hook on a host. It sets the priority of a new node, and then leaves it to the user."""
+    node = Deployment.of(stack_of(cluster.spec)).keepers[2]
+    container = SimpleNamespace(environment={}, programs={"pg_autoctl": SimpleNamespace(argv=["pg_autoctl"])})
+    _edits, hook = AutoctlChange(container, node, {}, {"node.candidate_priority": "70"}).in_project(None)
+    argv = [word.replace("$$", "$") for word in hook["command"]]
+    options = ("node", "candidate-priority", "--pgdata", f"/{DATA}")
+    await run(cluster, "db3", *argv)
+    assert await run(cluster, "db3", "pg_autoctl", "get", *options) == "70"
+    await run(cluster, "db3", "pg_autoctl", "set", *options, "30")
+    await run(cluster, "db3", *argv)
+    assert await run(cluster, "db3", "pg_autoctl", "get", *options) == "30"
+
+
 @needs("ip", "pg_autoctl")
 async def test_the_printed_steps_change_a_running_formation(request, tmp_path):
     write_formation(tmp_path / "site", is_synchronous=False)
@@ -63,6 +95,7 @@ async def test_the_printed_steps_change_a_running_formation(request, tmp_path):
 
     more = {"postgresql.parameters.wal_sender_timeout": "10s", "pg_auto_failover.monitor_keepalives": 1}
     _, *steps = changes_of(cluster.spec, fix("strict", 12) | more)[0].steps
+    await expect_dump_kept(cluster, steps)
     for step in steps * 2:  # They are meant to be safe to repeat.
         assert not step.startswith("(untested)")
         hosts, command = re.search(r"On ([\w, ]+), run as root: (.*)", step, re.DOTALL).groups()
@@ -81,3 +114,4 @@ async def test_the_printed_steps_change_a_running_formation(request, tmp_path):
             for host in PLACES[place]:
                 await run(cluster, host, *program, command)
     await expect(cluster, 0, 25)
+    await expect_hook_keeps_a_later_priority(cluster)

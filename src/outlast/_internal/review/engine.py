@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from outlast._internal.base.config.importers.base import shown
+from outlast._internal.deployment.backup_directory import CHECK_FIRST
 from outlast._internal.deployment.formats.settings import Edit, FileSetting
 from outlast._internal.deployment.formats.unknown import is_known, skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
@@ -37,7 +38,7 @@ _ROLLOUTS: Final = {
     "patroni watchdog": "Do not reload Patroni, because that can demote the primary. Restart it on the standbys, "
     "switch over, and restart it on the former primary.",
     "patroni": "Then reload Patroni, as with patronictl reload SCOPE.",
-    "pg_autoctl": "Then run pg_autoctl reload.",
+    "pg_autoctl": f"{CHECK_FIRST} Then run pg_autoctl reload.",
     "formation": "Make the change with pg_autoctl set.",
     "etcd": "Then restart the members, one at a time.",
     "vip-manager": "Then restart vip-manager.",
@@ -93,6 +94,8 @@ def item_of(rule: ReviewRule, problem: Problem, deployment: Deployment) -> Revie
         value = (shown(at.value) or "empty") if at else "not set"
     words = {"key": at.key, "value": value, **rule.usual_words, **problem.words}
     steps = [rule.correction.format(**words), *_rollout(rule, at)]
+    if rule.needs_restart and deployment.keepers and at.kind != "pg_autoctl":
+        steps.insert(1, CHECK_FIRST)
     return ReviewItem(
         file=at.file,
         line=at.line,

@@ -68,6 +68,26 @@ async def check_clone(host: Host) -> None:
     assert refused.code == 64 and "is not the primary of sales/0" in refused.err
 
 
+async def check_dump_is_kept(host: Host) -> None:
+    """Whatever could restart or rebuild a node is refused while its backup_directory holds a file."""
+    data = await psql(host, "host=127.0.0.1 port=5003 user=postgres", "SHOW data_directory")
+    number = await psql(host, MONITOR, "SELECT nodeid FROM pgautofailover.node WHERE nodename = 'b1'")
+    dump = f"{data}/../backup/node_{number}/nightly.dump"
+    await shell(host, f"touch {dump}")
+    for command in (
+        "inject process_kill --lab=sales --on=b1 --for=1s --set=process=manager",
+        "switchover --lab=sales",
+        "drill switchover --lab=sales",
+        "drill switchover --lab=sales --dry-run",
+        "doctor --lab=sales",
+        "assess sales --in-place --dry-run",
+        "assess sales --in-place --yes",
+    ):
+        done = await run_outlast(host, *command.split())
+        assert done.code != 0 and "nightly.dump" in done.out + done.err, (command, done)
+    await shell(host, f"rm {dump}")
+
+
 async def test_only_the_formation_of_the_attached_nodes_is_read_and_switched_over() -> None:
     async with bare_hosts("formations", {"db": "10.77.0.11"}) as (host,):
         await set_up(host)
@@ -97,3 +117,7 @@ async def test_only_the_formation_of_the_attached_nodes_is_read_and_switched_ove
 
         pause = ("inject", "process_pause", "--lab=sales", "--on=b1", "--for=1s", "--set=process=manager")
         assert (await run_outlast(host, *pause)).code == 0, "one of five pg_autoctl is that of b1"
+
+        allowed = unpinned | {"allow": ["load", "faults=all"]}
+        await run_outlast(host, "attach", write_json(file, allowed))
+        await check_dump_is_kept(host)

@@ -46,6 +46,15 @@ def test_all_commands_name_the_tested_files_after_a_caution() -> None:
     assert edit == f"{compose} exec SERVICE patronictl edit-config --force -s ttl=20"
 
 
+def test_a_data_node_is_recreated_only_after_its_check() -> None:
+    check = [["exec", "SERVICE", "check"]]
+    checks = {"db1": check, "db2": check}
+    fix = ProjectFix(diffs=[ConfigChange("compose.yml", "")], restart_checks=checks, rollout=rollout())
+    *_, (order, _), (nodes, guarded), (_, recreate) = steps_of(fix.changes())
+    assert "standbys first" in order and "db1, db2" in nodes
+    assert guarded.endswith(f"exec SERVICE check && {recreate}")
+
+
 def test_a_running_project_keeps_its_own_options_and_the_copy_differs_from_it() -> None:
     found = rollout(container("live", "/srv/shop/compose.yml,/srv/shop/live.yml", service="pooler"))
     assert found.command("up") == "cd /srv/shop && docker compose -p live -f compose.yml -f live.yml up"

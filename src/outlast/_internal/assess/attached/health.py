@@ -15,6 +15,7 @@ from outlast._internal.drill.faults import journal
 from outlast._internal.lab.interfaces.base import ClusterView
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.places.attached.client_path import route_trouble, stopped_units, unit_trouble
+from outlast._internal.places.attached.emptied_directories import survey_directories
 from outlast._internal.places.attached.guarded import AttachedCluster
 from outlast._internal.places.attached.session import SCHEMA_NOTE
 
@@ -106,7 +107,8 @@ async def _repair(cluster: AttachedCluster, view: ClusterView, repmgr: Mapping[s
     # Ignore an unreachable host. The advice ends with `outlast doctor`, which reports such hosts.
     with contextlib.suppress(HostError):
         stopped = await stopped_units(attached)
-    steps = list(repair_steps(cluster, view, stopped, repmgr))
+    directories = await survey_directories(cluster)
+    steps = list(repair_steps(cluster, view, stopped, repmgr, directories.content))
     if attached.manager == "patroni" and not view.missing and _sync_trouble(cluster, view):
         steps.append(
             "If patronictl list shows a synchronous standby all the same, restart Patroni on that standby."

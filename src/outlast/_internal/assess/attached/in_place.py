@@ -37,6 +37,7 @@ from outlast._internal.places.as_written.scenarios.service_failures import postg
 from outlast._internal.places.as_written.section import SYSTEM, facts_of
 from outlast._internal.places.attached.client_path import unit_trouble
 from outlast._internal.places.attached.consumer_warnings import consumer_caveats
+from outlast._internal.places.attached.emptied_directories import refuse_erasing
 from outlast._internal.places.attached.faults.guard import GuardedFault
 from outlast._internal.places.attached.faults.lifelines import LifelineError
 from outlast._internal.places.attached.guarded import AttachedCluster
@@ -85,6 +86,7 @@ async def in_place(name: str, request: PlaceRequest, *, resume: bool) -> AsyncIt
     stored = earlier.earlier_assessments(cluster.attached)
     resumed = earlier.to_resume(stored, request) if resume else None
     async with reserved(cluster, for_sessions=True):
+        await refuse_erasing(cluster)
         if not request.dry_run:
             try:
                 await _usable_primary(cluster, request, _BRIEF_CHECK_S, {})
@@ -138,6 +140,7 @@ async def _usable_primary(
     primary = await healthy_primary(cluster, request.progress, timeout_s, repmgr)
     try:
         await refuse_other_writers(cluster)
+        await refuse_erasing(cluster)
     except (ClusterError, UnavailableError) as error:
         raise PlaceUnusableError(error.message, hint=error.hint) from error
     return primary

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from outlast._internal.base.config import ClusterSpec
+from outlast._internal.deployment.backup_directory import CHECK_FIRST, empty_check
 from outlast._internal.deployment.model.repmgr import RepmgrNode
 from outlast._internal.deployment.services import HostService, running
 from outlast._internal.lab.interfaces.base import ClusterView, NodeView, Role
@@ -30,8 +31,13 @@ def repair_steps(
     view: ClusterView,
     stopped_units: Mapping[str, list[str]],
     repmgr: Mapping[str, HostService],
+    emptied: Mapping[str, Collection[str]],
 ) -> Iterator[str]:
-    """Yield the steps for each unhealthy node, and then those for the services that have stopped on other hosts."""
+    """Yield the steps for each unhealthy node, and then those for the services that have stopped on other hosts.
+
+    Args:
+        emptied: The directories that pg_autoctl empties when it starts, by node.
+    """
     attached, unhealthy = cluster.attached, [node.name for node in view.nodes if not node.healthy]
     if attached.platform:  # the Kubernetes operator manages the servers, so suggest no commands
         return
@@ -53,7 +59,20 @@ def repair_steps(
         # the server starts as a primary or a standby.
         if host not in handled or attached.manager_program:
             yield f"On {host}, start what has stopped, as root. If that fails, the log shows why."
-            yield from (f"  systemctl restart {unit} || journalctl -n 20 -u {unit}" for unit in units)
+            for unit in units:
+                yield from _restart(attached, host, unit, emptied.get(host, ()))
+
+
+def _restart(attached: AttachedSpec, host: str, unit: str, emptied: Collection[str]) -> list[str]:
+    """Return the lines that restart a unit, unless pg_autoctl would then erase files."""
+    command = f"systemctl restart {unit} || journalctl -n 20 -u {unit}"
+    is_node = any(node.name == host for node in attached.nodes)
+    if not is_node or unit != attached.host(host).units.get("pg_autoctl"):
+        return [f"  {command}"]
+    if not emptied:
+        return [CHECK_FIRST, f"  {command}"]
+    checks = [f"  {empty_check(shlex.quote(directory))} &&" for directory in emptied]
+    return [*checks, f"  {{ {command}; }}"]
 
 
 def _start_primary(attached: AttachedSpec, view: ClusterView, silent: Sequence[str]) -> list[str]:
@@ -102,9 +121,14 @@ def _rejoin(
             f"  cd / && {command} standby follow && systemctl restart {units['repmgrd']}",
             "If that fails, clone it again, which erases its data:",
         ]
+    # The roles may have changed by the time that the user runs this.
+    psql = shlex.join(["runuser", "-u", repmgr[node].unit.get("User", "postgres"), "--", "psql", *source])
+    is_primary = f"{psql} -XAtc 'SELECT pg_is_in_recovery()' | grep -qx f"
+    complaint = shlex.quote(f"{primary} does not answer as the primary, so nothing was erased.")
     return [
         *lead,
-        f"  cd / && systemctl stop {units['postgres']} &&",
+        f"  cd / && {{ {is_primary} || ! echo {complaint} >&2; }} &&",
+        f"  systemctl stop {units['postgres']} &&",
         f"  {command} standby clone --force --fast-checkpoint {shlex.join(source)} &&",
         f"  systemctl start {units['postgres']} &&",
         f"  {command} standby register --force --wait-sync=30 &&",

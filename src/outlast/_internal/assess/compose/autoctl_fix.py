@@ -16,6 +16,7 @@ from pydantic import JsonValue
 
 from outlast._internal.assess.compose.survey import SurveyedContainer
 from outlast._internal.assess.compose.tracing import LineEdits, ProjectSources
+from outlast._internal.deployment.backup_directory import keeper_check
 from outlast._internal.deployment.formats.hba import HbaRule
 from outlast._internal.deployment.model.autoctl_hba import missing_rules
 from outlast._internal.deployment.model.deployment import Deployment
@@ -29,7 +30,9 @@ _FENCE: Final = "timeout.network_partition_timeout"
 _MONITOR_URI: Final = "pg_autoctl.monitor"
 _SYNC_STANDBYS: Final = "formation.number_sync_standbys"
 _ADMITS_ITSELF: Final = "hba.admits_itself"
-_NOT_APPLIED: Final = "Not applied. Repeat this when pg_autoctl show state lists the node as healthy."
+_NOT_APPLIED: Final = (
+    "Not applied. Correct any error above, and repeat this when pg_autoctl show state lists a healthy node."
+)
 _DEFAULTS: Final = {**MONITOR_DEFAULTS, **KEEPER_DEFAULTS}
 
 
@@ -65,7 +68,7 @@ class AutoctlChange:
         if not unstated:
             return edits, None
         # A hook runs as soon as the container has started, when pg_autoctl may not have created the node yet.
-        commands = " &&\n  ".join(" \\\n    ".join(parts) for parts in self._commands(unstated))
+        commands = " &&\n  ".join(" \\\n    ".join(parts) for parts in self._commands(unstated, is_hook=True))
         if self.node.is_monitor:  # the nodes start after this hook, and must not meet a half-created monitor
             commands += f" &&\n  sleep {_START_S}"
         script = f"for attempt in $(seq {_ATTEMPTS_MAX}); do\n  {commands} && exit\n  sleep 1\ndone\nexit 1\n"
@@ -74,30 +77,59 @@ class AutoctlChange:
 
     def exec_arguments(self) -> list[str]:
         """Return the arguments with which Compose makes the change in the running container."""
-        script = " && ".join(" ".join(parts) for parts in self._commands(list(self.new)))
+        script = " && ".join(" ".join(parts) for parts in self._commands(list(self.new), is_hook=False))
         script += f' || {{ echo "{_NOT_APPLIED}" >&2; exit 1; }}'
+        return self._exec(self.container.service, script)
+
+    def check_arguments(self) -> list[str]:
+        """Return the arguments with which Compose checks that a restart of SERVICE would erase no file."""
+        return self._exec("SERVICE", " && ".join([*self._exports(), keeper_check(self._program)]))
+
+    def _exec(self, service: str, script: str) -> list[str]:
         index = [] if self.container.number == "1" else ["--index", self.container.number]
-        return ["exec", "-T", "-u", self._user, *index, self.container.service, "sh", "-c", script]
+        return ["exec", "-T", "-u", self._user, *index, service, "sh", "-c", script]
 
     @property
     def _user(self) -> str:
         return self.node.service.unit.get("User") or self.container.programs["pg_autoctl"].user
 
-    def _commands(self, keys: Sequence[str]) -> list[list[str]]:
+    def _commands(self, keys: Sequence[str], *, is_hook: bool) -> list[list[str]]:
         """Return the shell commands that set `keys`, each as the parts between which a line may break."""
         statements, in_file, on_monitor = [], [], []
         for key in keys:
-            (scope, _, name), value = key.partition("."), self.new[key]
+            scope, value = key.partition(".")[0], self.new[key]
             if scope == "timeout" or key in (_MONITOR_URI, _ADMITS_ITSELF):
                 in_file.append(key)
             elif scope in ("node", "formation"):
-                on_monitor.append(self._set_command(scope, name, value))
+                on_monitor.append(key)
             else:
                 statements.append(f"-c {_double_quoted(f'ALTER SYSTEM SET {key} = {_literal(value)}')}")
-        commands = [*self._file_commands(in_file), *on_monitor] if in_file else on_monitor
-        if commands and (variables := self._variables()):
-            commands.insert(0, shlex.join(["export", *variables]))
+        commands = self._file_commands(in_file) if in_file else []
+        if on_monitor:
+            commands += self._formation_commands(on_monitor, is_hook=is_hook)
+        if commands:
+            commands = [*self._exports(), *commands]
         return [[self._psql(), *statements, '-c "SELECT pg_reload_conf()"'], *([line] for line in commands)]
+
+    def _formation_commands(self, keys: Sequence[str], *, is_hook: bool) -> list[str]:
+        """Return the commands that change settings on the monitor, and record that beside the node's state file.
+
+        A hook runs at each start, and must not undo the user's later changes. So it skips what is recorded for this
+        node's ID, and acts again only on a new node.
+        """
+        state = f"{self._program} show state --local --json"
+        commands = [
+            f"applied=$({self._program} show file --state).applied",
+            f'id=$({state} | grep node_id | grep -o " [1-9][0-9]*" | tr -d " " | grep .)',
+        ]
+        for key in keys:
+            scope, _, name = key.partition(".")
+            entry = f'"$id {name} {self.new[key]}"'
+            command = f'{self._set_command(scope, name, self.new[key])} && echo {entry} >> "$applied"'
+            if is_hook:
+                command = f'if ! grep -qsxF {entry} "$applied"; then {command}; fi'
+            commands.append(command)
+        return commands
 
     def _set_command(self, scope: str, name: str, value: str) -> str:
         """Return the command that changes a setting of the node or its formation."""
@@ -140,7 +172,8 @@ class AutoctlChange:
         settle = f"sleep {_START_S}"
         # If PostgreSQL is not running, a reload sends SIGHUP to all of the user's processes, including this hook.
         is_running = f'{self._psql()} -c ""'
-        return [is_created, settle, is_running, *edits, f"{self._program} reload", settle, *checks]
+        conditions = [is_created, settle, is_running, keeper_check(self._program)]
+        return [*conditions, *edits, f"{self._program} reload", settle, *checks]
 
     @property
     def _program(self) -> str:
@@ -159,14 +192,15 @@ class AutoctlChange:
     def _path(self) -> list[str]:
         return self.container.environment.get("PATH", "").split(":")
 
-    def _variables(self) -> list[str]:
-        """Return the variables that pg_autoctl needs, and that the container's own environment lacks."""
+    def _exports(self) -> list[str]:
+        """Return the command, if any, that sets the variables that pg_autoctl needs and the container lacks."""
         service, inherited = self.node.service, self.container.environment
         own = {**service.unit.environment(service.host.text), "PGDATA": self.node.pgdata}
         names: list[str] = [name for name in _LOCATIONS if name in own and own[name] != inherited.get(name)]
         if "PATH" in own and not set(own["PATH"].split(":")).issubset(self._path):
             names.append("PATH")
-        return [f"{name}={own[name]}" for name in names]
+        assignments = [f"{name}={own[name]}" for name in names]
+        return [shlex.join(["export", *assignments])] if assignments else []
 
 
 def autoctl_changes(
@@ -192,6 +226,18 @@ def autoctl_changes(
     # An isolated primary must demote itself before the monitor replaces it, even halfway through the changes.
     fences_later = any(int(own.new.get(_FENCE, 0)) > int(own.old.get(_FENCE, 0)) for own in changes)
     return sorted(changes, key=lambda change: change.node.is_monitor != fences_later)
+
+
+def restart_checks(
+    deployment: Deployment, containers: Mapping[str, SurveyedContainer]
+) -> dict[str, list[list[str]]]:
+    """Return the ``check_arguments`` of each data node's container, by service."""
+    checks: dict[str, list[list[str]]] = {}
+    for node in deployment.keepers:
+        container = containers[node.settings.host]
+        unchanged = AutoctlChange(container, node, {}, {})
+        checks.setdefault(container.service, []).append(unchanged.check_arguments())
+    return checks
 
 
 def settings_by_host(deployment: Deployment) -> dict[str, dict[str, str]]:

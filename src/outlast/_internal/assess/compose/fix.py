@@ -8,7 +8,12 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
-from outlast._internal.assess.compose.autoctl_fix import AutoctlChange, autoctl_changes, settings_by_host
+from outlast._internal.assess.compose.autoctl_fix import (
+    AutoctlChange,
+    autoctl_changes,
+    restart_checks,
+    settings_by_host,
+)
 from outlast._internal.assess.compose.rollout import Rollout
 from outlast._internal.assess.compose.running_files import UNITS, deployment_in
 from outlast._internal.assess.compose.survey import SurveyedContainer
@@ -42,8 +47,12 @@ _REDEPLOY: Final = (
 _BUILD: Final = f"{FIRST} Build the unedited project, so that the dry run notices if its image has changed"
 _RECREATE: Final = ("up", "-d", "--build", "--force-recreate", "--no-deps", "SERVICE")
 _HOOKS: Final = (
-    "The patch keeps those settings in new containers. A post_start hook needs Compose 2.30. The next "
-    "docker compose up recreates the changed containers, which erases any data that is not on a volume."
+    "The patch keeps those settings in new containers. A post_start hook needs Compose 2.30. A plain "
+    "docker compose up would now recreate all changed containers at once, which stops the cluster and erases any data "
+    "that is not on a volume. So recreate them one at a time, as follows."
+)
+_KEEPS_BACKUPS: Final = (
+    "pg_autoctl erases its backup_directory when it starts, so this stops unless that is empty"
 )
 _SET_BY_COMMANDS: Final = re.compile(r"/(pg_autoctl\.cfg|postgresql(\.auto)?\.conf)$")
 _NOT_BUILT: Final = (
@@ -66,7 +75,7 @@ class ProjectFix:
         misses_image: Whether the files in `bootstrap_only` turned out to be unchanged in a test copy of the patched
             project, as happens if Compose does not build the image. patronictl then makes the `dynamic` changes.
         autoctl: The changes to pg_auto_failover's settings.
-        needs_recreation: Whether some change reaches a running project only in new containers.
+        restart_checks: By service, the arguments of the Compose commands that must succeed before it is recreated.
         rollout: How the printed commands reach the real project.
         patronictl: The arguments with which Compose runs patronictl in a node's container.
         obstacle: Why this fix cannot be applied to a test copy of the project, or "". The report then prints the
@@ -83,7 +92,7 @@ class ProjectFix:
     edits_live: bool = False
     misses_image: bool = False
     autoctl: Sequence[AutoctlChange] = ()
-    needs_recreation: bool = True
+    restart_checks: Mapping[str, Sequence[Sequence[str]]] = field(default_factory=dict)
     rollout: Rollout = field(default_factory=Rollout)
     patronictl: Sequence[str] = ("exec", "SERVICE", "patronictl")
     obstacle: str = ""
@@ -99,10 +108,10 @@ class ProjectFix:
             steps.append(f"Apply the settings to the running {change.container.host}: {command}")
         if self.autoctl:
             steps.append(_HOOKS)
-        if self.diffs and self.needs_recreation:
+        if self.diffs:
             steps.append(f"{_BUILD}: {self.rollout.command('build', 'SERVICE')}")
             steps.append(dry_run_step(self.rollout.command))
-            steps.append(f"{_REDEPLOY}: {self.rollout.command(*_RECREATE)}")
+            steps += self._recreation_steps()
         if self.dynamic:
             options = edit_config_options(self.dynamic)
             command = self.rollout.command(*self.patronictl, "edit-config", "--force", *options)
@@ -114,6 +123,20 @@ class ProjectFix:
             )
             steps.append(f"{reason}, so run: {command}")
         return (*self.diffs, ConfigChange("", "", tuple(steps)))
+
+    def _recreation_steps(self) -> list[str]:
+        """Return the steps that recreate the containers. Services with the same checks share a command."""
+        recreate = self.rollout.command(*_RECREATE)
+        if not self.restart_checks:
+            return [f"{_REDEPLOY}: {recreate}"]
+        services: dict[str, list[str]] = {}
+        for service, checks in self.restart_checks.items():
+            commands = [self.rollout.command(*arguments) for arguments in checks]
+            services.setdefault(" && ".join([*commands, recreate]), []).append(service)
+        steps = [f"{_REDEPLOY}."]
+        for command, names in services.items():
+            steps.append(f"Use this command for {', '.join(names)}. {_KEEPS_BACKUPS}: {command}")
+        return [*steps, f"Use this command only for the other services, such as the monitor: {recreate}"]
 
     @property
     def needs_restart(self) -> bool:
@@ -187,7 +210,7 @@ def project_fix(
         else:
             return ProjectFix(obstacle=f"{file.replace('/', ':/', 1)} was not traced to your files")
     monitor = containers[old.monitor.settings.host].service if old.monitor else ""
-    fix.needs_recreation = bool(edits or drop_ins)
+    fix.restart_checks = restart_checks(old, containers)
     try:
         for source, text in _edited_files(sources, edits, drop_ins, fix.autoctl, monitor).items():
             diff = unified_diff(str(source), "".join(sources.lines[source]).encode(), text.encode()).text

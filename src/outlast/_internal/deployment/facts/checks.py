@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 from outlast._internal.deployment.facts import drift
@@ -15,6 +15,7 @@ FREE_BYTES_MIN: Final = 64 << 20
 """The free disk space that a server needs, because a promotion writes new WAL segments and a checkpoint."""
 RETAINED_BYTES_MAX: Final = 1 << 30
 REPLAY_LAG_MAX_S: Final = 30
+_NAMES_SHOWN: Final = 3
 
 
 def problems_of(hosts: Sequence[ObservedHost]) -> list[FactProblem]:
@@ -31,6 +32,8 @@ def problems_of(hosts: Sequence[ObservedHost]) -> list[FactProblem]:
         _routes,
     )
     found = [problem for check in checks for host in hosts for problem in check(host, hosts)]
+    for host in hosts:
+        found += backup_problems(host.name, host.backup_content)
     found += [*_candidates(hosts), *_virtual_addresses(hosts)]
     return sorted(found, key=lambda problem: not problem.is_error)
 
@@ -77,6 +80,17 @@ def _services(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[Fac
     for process in (process for process in host.processes if process.program != "postgres"):
         if not any(unit.program == process.program and unit.is_enabled for unit in host.units):
             yield FactProblem("service-not-enabled", host.name, {"program": process.program})
+
+
+def backup_problems(host: str, content: Mapping[str, Sequence[str]]) -> Iterator[FactProblem]:
+    """Yield a problem for each of pg_autoctl's backup directories that is not empty."""
+    for directory, names in content.items():
+        if not names:
+            continue
+        shown = ", ".join(names[:_NAMES_SHOWN])
+        if len(names) > _NAMES_SHOWN:
+            shown += " and more"
+        yield FactProblem("backup-directory-not-empty", host, {"directory": directory, "names": shown})
 
 
 def _permissions(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:

@@ -407,6 +407,7 @@ class ObservedHost:
             address. Only the names that this host's services use are checked.
         missing_libraries: The libraries that PostgreSQL preloads or that an SQL function needs, but that are not
             installed.
+        backup_content: The first names in pg_autoctl's ``backup_directory``, by its path.
         unobserved: What could not be observed.
     """
 
@@ -436,6 +437,7 @@ class ObservedHost:
     changed_at_runtime: dict[str, list[str]] = field(default_factory=dict)
     misresolved_names: dict[str, str] = field(default_factory=dict)
     missing_libraries: list[str] = field(default_factory=list)
+    backup_content: dict[str, list[str]] = field(default_factory=dict)
     unobserved: list[str] = field(default_factory=list)
 
     @property

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import re
 from typing import Any, Final
@@ -9,6 +10,9 @@ from typing import Any, Final
 import psycopg
 from psycopg.conninfo import conninfo_to_dict
 
+from outlast._internal.base.errors import HostError
+from outlast._internal.deployment.backup_directory import BACKUP_DIRECTORY
+from outlast._internal.deployment.facts.backup_content import list_backup_directories
 from outlast._internal.deployment.facts.clients import parsed, psql
 from outlast._internal.deployment.facts.managers import ManagerAnswer, PeerLogin
 from outlast._internal.deployment.facts.model import ManagerFact
@@ -64,6 +68,7 @@ async def observe_autoctl(host: LiveHost, autoctl: LiveService) -> ManagerAnswer
     if autoctl.is_monitor:
         host.facts.manager = ManagerFact("pg_auto_failover", is_witness=True)
         return ManagerAnswer()
+    await _observe_backup_directory(autoctl)
     subject, config, login = "the node's state on the monitor", autoctl.autoctl_config, monitor_login(autoctl)
     if not login:
         host.facts.unobserved.append(subject)
@@ -95,6 +100,14 @@ async def observe_autoctl(host: LiveHost, autoctl: LiveService) -> ManagerAnswer
         if row.get("health") != 0:  # a server that is down says nothing about the logins
             answer.logins += _peer_logins(autoctl, row)
     return answer
+
+
+async def _observe_backup_directory(keeper: LiveService) -> None:
+    directory = keeper.autoctl_config[BACKUP_DIRECTORY].text
+    with contextlib.suppress(HostError):
+        keeper.host.backup_content = await list_backup_directories(keeper.access, [directory], keeper.runner)
+    if not keeper.host.backup_content:
+        keeper.host.unobserved.append("the content of backup_directory")
 
 
 def _text(node: dict[str, Any], column: str) -> str:

@@ -152,6 +152,12 @@ rejoin-refused:
   correction: >-
     Admit {role} to the database postgres in pg_hba.conf on {other}. Also put its password in ~postgres/.pgpass on {host},
     because pg_autoctl does not use replication.password before a base backup.
+backup-directory-not-empty:
+  title: pg_autoctl's backup directory holds files
+  severity: error
+  summary: pg_autoctl's backup_directory on {host}, {directory}, holds {names}
+  consequence: pg_autoctl empties that directory at each start and reload, and when it rebuilds the node.
+  correction: Move the files elsewhere, and change whatever writes them there.
 dcs-members-down:
   title: Members of etcd are down
   severity: error

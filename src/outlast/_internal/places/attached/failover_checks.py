@@ -16,14 +16,17 @@ from outlast._internal.lab.interfaces.base import ClusterView
 from outlast._internal.places.attached.candidates import eligibility_reporter
 from outlast._internal.places.attached.cluster import AttachedServers
 from outlast._internal.places.attached.eligibility import Eligibility
+from outlast._internal.places.attached.emptied_directories import survey_directories
 from outlast._internal.places.attached.host_facts import NodeHosts
 from outlast._internal.postgres.servers.remote_probe import one_line
 
 
 async def examine_failover(cluster: AttachedServers, hosts: NodeHosts) -> list[Diagnosis]:
     """Return the obstacles to a failover that the hosts and the manager report, and what was not checked."""
+    directories = await survey_directories(cluster)
     problems = list(hosts.problems)
-    remarks = list(_coverage(hosts))
+    problems += [problem for problem in directories.problems() if problem not in hosts.problems]
+    remarks = [*_coverage(hosts), *directories.gaps()]
     if manager := eligibility_reporter(cluster):
         view = await cluster.view()
         try:

@@ -232,10 +232,12 @@ class ManagedCluster(AttachedCluster):
     async def switchover(self, target: str | None) -> str:
         """Request a switchover from the manager and return the new primary. Raises ClusterError if it is refused."""
         from outlast._internal.places.attached.candidates import find_candidates
+        from outlast._internal.places.attached.emptied_directories import refuse_erasing
         from outlast._internal.places.attached.failover_obstacles import observe_once
 
         self.attached.require("switchover")
         await self.verify()
+        await refuse_erasing(self)
         await observe_once(self)
         view = await self.view()
         old = view.primary

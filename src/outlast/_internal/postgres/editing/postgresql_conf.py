@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from outlast._internal.base.config.importers.base import Source
+from outlast._internal.deployment.backup_directory import CHECK_FIRST
 from outlast._internal.deployment.formats.conf import AUTO_CONF, parse_conf
 from outlast._internal.postgres.editing.conf_text import with_assignments
 from outlast._internal.postgres.editing.editor import (
@@ -93,9 +94,10 @@ def needs_restart(change: SettingsChange) -> bool:
 
 def _activation(change: SettingsChange) -> str:
     if needs_restart(change):
+        check = f" {CHECK_FIRST}" if change.after.system == "pg_auto_failover" else ""
         return (
             "restart them one at a time, standbys first. Writes pause while the primary or a required standby "
-            "restarts. Suspend automatic failover until the primary is back."
+            f"restarts. Suspend automatic failover until the primary is back.{check}"
         )
     when = " once the standbys are streaming, or commits will block" if change.changes_sync else ""
     return f"reload each one{when}: SELECT pg_reload_conf();"

@@ -186,7 +186,7 @@ rules:
       - {log: pg_autoctl, at: until-end, match: 'pg_autoctl is already running with (PID|pid)'}
     remedy:
       - text: Set XDG_RUNTIME_DIR to a directory that is empty at each start, such as /dev/shm.
-        risk: Commands such as pg_autoctl reload need the same variable.
+        risk: Commands such as pg_autoctl reload need the same variable. A restart erases backup_directory.
     permanent: true
 
   - id: unnamed-node
@@ -210,7 +210,7 @@ rules:
       - {log: postgresql, node: subject, match: 'is not a child of this server|forked off current database system|does not contain minimum recovery'}
     remedy:
       - text: Drop {node} with pg_autoctl drop node, and create it again with an empty data directory.
-        risk: Commits that exist only on this node are lost for good, so copy its data directory first.
+        risk: Commits that exist only on this node are lost for good, so copy its data directory and its backup_directory first.
     permanent: true
 
   - id: rejoin-login-refused

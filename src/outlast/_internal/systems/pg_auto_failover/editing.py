@@ -8,6 +8,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 
+from outlast._internal.deployment.backup_directory import keeper_check
 from outlast._internal.deployment.formats.formation import PRIORITY, QUORUM, SYNC_STANDBYS, set_arguments
 from outlast._internal.deployment.pg_autoctl_values import KEEPER_DEFAULTS, MONITOR_DEFAULTS
 from outlast._internal.postgres.editing.editor import ConfigEditor, SettingsChange, untested
@@ -39,7 +40,7 @@ class AutoctlEditor(ConfigEditor):
             steps += [
                 f"On the monitor, run: {command}" for command in (*commands, "SELECT pg_reload_conf();")
             ]
-        if commands := [f"pg_autoctl config set timeout.{k} {v};" for k, v in own if k in KEEPER_DEFAULTS]:
+        if commands := [f"pg_autoctl config set timeout.{k} {v}" for k, v in own if k in KEEPER_DEFAULTS]:
             # An isolated primary must demote itself before the monitor replaces it, even halfway through these steps.
             # So change the nodes before the monitor if network_partition_timeout gets shorter, and after the monitor
             # otherwise.
@@ -48,12 +49,12 @@ class AutoctlEditor(ConfigEditor):
             )
             steps.insert(
                 0 if new_s < old_s else len(steps),
-                f"On every node, run: {' '.join(commands)} pg_autoctl reload",
+                f"On every node, run: {keeper_check()} && {' && '.join(commands)} && pg_autoctl reload",
             )
         if ("monitor_keepalives", 1) in own:
             step = (
-                f"On every node, add {settings.FAST_URI.lstrip('&')} to the options of the monitor's URI in "
-                "pg_autoctl.cfg, and run pg_autoctl reload."
+                f"On every node, add {settings.FAST_URI.lstrip('&')} to the options of the monitor URI in "
+                f"pg_autoctl.cfg. Then run: {keeper_check()} && pg_autoctl reload"
             )
             steps.insert(0, untested(step))
         return steps

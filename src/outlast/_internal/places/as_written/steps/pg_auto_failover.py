@@ -4,17 +4,14 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Sequence
-from typing import Final
 
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
 from outlast._internal.places.as_written.steps import servers
+from outlast._internal.places.as_written.steps.autoctl import autoctl_command, backup_guard
 from outlast._internal.places.as_written.steps.file_edits import FileEdit
-from outlast._internal.places.as_written.steps.shell import WAIT_S, host_steps
-
-_LOCATIONS: Final = ("HOME", "PGPASSFILE", "XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_RUNTIME_DIR")
-"""The variables by which pg_autoctl finds its files."""
+from outlast._internal.places.as_written.steps.shell import host_steps
 
 
 def keeper_steps(before: Stack, after: Stack, edits: Sequence[FileEdit]) -> tuple[list[str], list[str]]:
@@ -31,8 +28,15 @@ def keeper_steps(before: Stack, after: Stack, edits: Sequence[FileEdit]) -> tupl
         for edit in edits:
             if (edit.host.name, edit.stack_path) == (node.settings.host, node.service.config):
                 commands = early if new[node.name].timeouts[key] <= node.timeouts[key] else late
-                commands[edit.host.name] = [*_edit_commands(node, new[node.name], edit), _reload(node)]
-    text = "Edit pg_autoctl.cfg, and reload pg_autoctl. It logs a changed monitor URI, with any password."
+                commands[edit.host.name] = [
+                    backup_guard(node),
+                    *_edit_commands(node, new[node.name], edit),
+                    _reload(node),
+                ]
+    text = (
+        "Edit pg_autoctl.cfg, and reload pg_autoctl. It logs a changed monitor URI, with any password. A reload "
+        "erases backup_directory, so this stops unless that is empty."
+    )
     return host_steps(text, early, is_tested=True), host_steps(text, late, is_tested=True)
 
 
@@ -50,7 +54,7 @@ def _edit_commands(old: AutoctlNode, new: AutoctlNode, edit: FileEdit) -> list[s
     # This triggers a reload, in which the keeper rewrites the file. That could undo a later edit of the URI.
     for key, value in new.timeouts.items():
         if value != old.timeouts[key]:
-            lines.append(shlex.join(_autoctl(old, "config", "set", f"timeout.{key}", str(value))))
+            lines.append(shlex.join(autoctl_command(old, "config", "set", f"timeout.{key}", str(value))))
     return lines
 
 
@@ -83,9 +87,9 @@ def formation_steps(before: Stack, after: Stack) -> list[str]:
     if not (changes := old.formation.commands_to_reach(new.formation)):
         return []
     node = old.keepers[0]
-    get_uri = shlex.join(_autoctl(node, "config", "get", "pg_autoctl.monitor"))
+    get_uri = shlex.join(autoctl_command(node, "config", "get", "pg_autoctl.monitor"))
     lines = [f"PG_AUTOCTL_MONITOR=$({get_uri})", "export PG_AUTOCTL_MONITOR"]
-    lines += [shlex.join(_autoctl(node, *arguments)) for arguments in changes]
+    lines += [shlex.join(autoctl_command(node, *arguments)) for arguments in changes]
     text = "Change the formation. Each command waits until the primary has applied it."
     return host_steps(text, {node.settings.host: lines}, is_tested=True)
 
@@ -94,18 +98,4 @@ def _reload(node: AutoctlNode) -> str:
     unit = node.service.unit
     if unit.all("ExecReload") and node.service.has_own_unit:
         return shlex.join(["systemctl", "reload", unit.name])
-    return shlex.join(_autoctl(node, "reload"))
-
-
-def _autoctl(node: AutoctlNode, *arguments: str) -> list[str]:
-    """Return the command with which root runs a node's pg_autoctl. It must not inherit root's runtime directory."""
-    service = node.service
-    variables = service.unit.environment(service.host.text)
-    is_stated = service.has_own_unit and service.argv[0].endswith("/pg_autoctl")
-    return [
-        *("timeout", str(WAIT_S), "runuser", "-u", service.unit.get("User", "postgres"), "--"),
-        *("env", "-C", "/", "-u", "XDG_RUNTIME_DIR", f"PGDATA={node.pgdata}"),
-        *(f"{name}={variables[name]}" for name in _LOCATIONS if name in variables),
-        service.argv[0] if is_stated else "pg_autoctl",
-        *arguments,
-    ]
+    return shlex.join(autoctl_command(node, "reload"))

@@ -13,6 +13,7 @@ from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
 from outlast._internal.deployment.model.servers import ServerFiles
 from outlast._internal.deployment.services import running, services_of
 from outlast._internal.deployment.stack.facts import host_facts, is_on, logins
+from outlast._internal.places.as_written.steps.autoctl import backup_guard
 from outlast._internal.places.as_written.steps.file_edits import FileEdit, edit_command
 from outlast._internal.places.as_written.steps.shell import WAIT_FOR, WORK_DIRECTORY, host_steps, saved
 from outlast._internal.postgres.editing.parameters import ANY_STANDBY, NEED_RESTART
@@ -130,10 +131,13 @@ def _restart_steps(stack: Stack, hosts: Sequence[str]) -> list[str]:
         for service in running(stack, "repmgrd")
     }
     is_pending = "is_true 'bool_or(pending_restart) FROM pg_settings'"
+    keepers = {node.settings.host: node for node in Deployment.of(stack).keepers}
     standbys, primary = {}, {}
     for server in servers:
         name = server.host.name
         restart = [f"  systemctl restart {shlex.quote(server.unit.name)}", "  wait_for replicates"]
+        if name in keepers:
+            restart.insert(0, f"  {backup_guard(keepers[name])}")
         pause, resume = [], []
         if name in repmgr:
             pause = [f"  {repmgr[name]} service pause"]
@@ -151,6 +155,7 @@ def _restart_steps(stack: Stack, hosts: Sequence[str]) -> list[str]:
     warning = " Pgpool-II may take the restart for a failure." if running(stack, "pgpool") else ""
     if running(stack, "pg_autoctl"):
         warning += " The monitor may take the restart for a failure."
+        warning += " A restart erases backup_directory, so this stops unless that is empty."
     return [
         *host_steps(f"Restart each standby in turn. This skips the primary.{warning}", standbys),
         *host_steps(

@@ -19,6 +19,7 @@ from outlast._internal.drill.faults.base import Effect, End, Fault, Injection
 from outlast._internal.lab.interfaces.base import Cluster, ClusterView
 from outlast._internal.places.attached.candidates import NoCandidateError, find_candidates, has_known_error
 from outlast._internal.places.attached.cluster import AttachedServers
+from outlast._internal.places.attached.emptied_directories import refuse_erasing
 from outlast._internal.places.attached.failover_obstacles import observe_once
 from outlast._internal.places.attached.faults.hooks import ContainerPowerOff, HookFault, is_container_switch
 from outlast._internal.places.attached.faults.network import RemotePartition
@@ -87,6 +88,7 @@ class GuardedFault(Fault):
         if self.unavailable_reason(cluster) is not None:
             return
         await self.check_lifelines(on, params)
+        await self._refuse_erasing()
         if self.name == "switchover" or (self._breaks and not _STANDBY_TARGETS.issuperset(split_targets(on))):
             await observe_once(self._cluster)
             await self._refuse_early(on, params)
@@ -105,6 +107,10 @@ class GuardedFault(Fault):
                     HostError, ConfigError
                 ):  # ``prepare`` reports these for the real target
                     await self._inner.check_lifelines(host, params)
+
+    async def _refuse_erasing(self) -> None:
+        if self._breaks or self.name == "switchover":
+            await refuse_erasing(self._cluster)
 
     async def _refuse_early(self, on: str, params: Mapping[str, JSON]) -> None:
         """Refuse the fault before the workload starts, if it is already clear that no standby could take over.
@@ -125,6 +131,7 @@ class GuardedFault(Fault):
         if reason := self.unavailable_reason(cluster):
             raise UnavailableError(f"cannot inject the fault {self.name}: {reason}")
         self.check_hosts(cluster, targets, params)
+        await self._refuse_erasing()
         view = await cluster.view()
         needs_failover = self.name == "switchover" or (self._breaks and view.primary in targets)
         if needs_failover and await observe_once(self._cluster):
