@@ -20,12 +20,13 @@ from waiting import until
 
 import outlast as api
 from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.lab.interfaces.patience import SILENCE_S
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(280), needs("prometheus", "prometheus-alertmanager")]
 
 ALERT_FOR_S = 5.0
 LATE_S = 4.0
-"""A second each for the next sample, its timeout, the scrape and the evaluation of the rules."""
+"""A second each for the next sample, its answer, the scrape and the evaluation of the rules."""
 EARLY_S = 2.0
 """The client's time to reconnect."""
 
@@ -102,11 +103,11 @@ def test_the_metric_and_the_alert_cover_the_clients_outage(system: str, port: in
         f"{system}: no commit for {end - start:.1f} s; metric 0 from {zeros[0] - start:.1f} to {back - start:.1f} s"
     )
     print(f"first and last firing at {[round(at - start, 1) for at in firing[:1] + firing[-1:]]} s")
-    assert start < zeros[0] < start + scaled(LATE_S)
+    assert start < zeros[0] < start + SILENCE_S + scaled(LATE_S)
     assert end - scaled(EARLY_S) < back < end + scaled(LATE_S)
     assert zeros[-1] < back == announced
-    if firing or end - start > ALERT_FOR_S + LATE_S:
-        assert start + ALERT_FOR_S < firing[0] < start + ALERT_FOR_S + scaled(LATE_S)
+    if firing or end - start > SILENCE_S + ALERT_FOR_S + LATE_S:
+        assert start + ALERT_FOR_S < firing[0] < start + SILENCE_S + ALERT_FOR_S + scaled(LATE_S)
         assert end - scaled(EARLY_S) < firing[-1] + 1 < end + scaled(LATE_S)
     assert not recorded(port, 'ALERTS{alertname="MoreThanOnePrimary"}')
     for series in recorded(port, "outlast_node_timeline"):

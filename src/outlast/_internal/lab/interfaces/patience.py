@@ -19,7 +19,7 @@ from outlast._internal.base.clock import deadline_ns, now_ns, seconds_between, s
 from outlast._internal.base.timeout_scaling import current_factor
 
 SILENCE_S: Final = 5.0
-"""How long a member may be silent on an idle machine. The exporter always uses this, so that no alert is delayed."""
+"""How long a member may be silent on an idle machine. The exporter always uses this, so that load delays no alert."""
 
 _FACTOR_COVERED: Final = 2.0
 """The slowdown of the machine for which ``SILENCE_S`` already leaves room."""
