@@ -17,6 +17,7 @@ from outlast._internal.base.errors import HostError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.lab.interfaces.base import Cluster, HasServers
 from outlast._internal.postgres.application.control.trace import ActivityTrace
+from outlast._internal.postgres.application.tables import PROGRAM_TABLES
 from outlast._internal.postgres.servers.views import WRITTEN_TIMELINE, Connection, fetch_within
 from outlast._internal.results.history.comparison import MeasureKind
 from outlast._internal.results.history.steady_state import PartKind
@@ -37,10 +38,10 @@ SELECT CASE WHEN pg_is_in_recovery() THEN 0 ELSE {WRITTEN_TIMELINE} END,
        (SELECT coalesce(extract(epoch FROM max(clock_timestamp() - xact_start)), 0)::float8
         FROM pg_stat_get_activity(NULL) WHERE backend_type = 'client backend' AND application_name <> 'outlast')
 """
-_TABLES: Final = """
+_TABLES: Final = f"""
 SELECT coalesce(pg_partition_root(relid), relid)::regclass::text,
        sum(seq_scan + coalesce(idx_scan, 0))::int8, sum(n_tup_ins)::int8, sum(n_tup_upd)::int8, sum(n_tup_del)::int8
-FROM pg_stat_user_tables WHERE schemaname <> 'outlast' AND relname !~ '^outlast_' GROUP BY 1
+FROM {PROGRAM_TABLES} GROUP BY 1
 """
 
 

@@ -12,6 +12,13 @@ from outlast._internal.lab.interfaces.base import HasServers
 from outlast._internal.postgres.application.wal import MESSAGES, Change, Relation
 from outlast._internal.postgres.servers.views import fetch_within
 
+PROGRAM_TABLES: Final = """(
+SELECT * FROM pg_stat_user_tables WHERE schemaname !~ '^(outlast$|pg_temp_)' AND relname !~ '^outlast_'
+) AS program_tables"""
+"""A subquery for the statistics of the tables that can be the program's.
+
+It omits temporary tables. Their schema's name changes with each connection, and other sessions cannot read them.
+"""
 _TIMEOUT_S: Final = 5.0
 _DATABASES: Final = "SELECT oid::int8, datname FROM pg_database WHERE datallowconn AND NOT datistemplate"
 # This query reports a TOAST table or a partition under the name of its parent table, which is the name that the
@@ -22,7 +29,7 @@ FROM pg_class c
 LEFT JOIN pg_class owner ON owner.reltoastrelid = c.oid
 JOIN pg_class t ON t.oid = coalesce(pg_partition_root(coalesce(owner.oid, c.oid)), owner.oid, c.oid)
 JOIN pg_namespace n ON n.oid = t.relnamespace
-WHERE c.relkind IN ('r', 't', 'm', 'f')
+WHERE c.relkind IN ('r', 't', 'm', 'f') AND c.relpersistence <> 't'
 """
 _BACKGROUND: Final = re.compile(r"(repmgr|pgautofailover|cron)\..*|pg_catalog\.pg_statistic(_ext_data)?")
 _CATALOG: Final = re.compile(r"pg_catalog\.(?!pg_largeobject).*")

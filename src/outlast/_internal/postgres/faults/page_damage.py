@@ -28,7 +28,8 @@ Rows fill a page from its end, so these bytes hold the end of the page's first r
 """
 _TABLE: Final = f"""
 SELECT relid::regclass::text, pg_relation_filepath(relid) FROM pg_stat_user_tables
-WHERE pg_relation_size(relid) > {PAGE_BYTES} ORDER BY pg_relation_size(relid) DESC, relname LIMIT 1
+WHERE pg_relation_size(relid) > {PAGE_BYTES} AND schemaname !~ '^pg_temp_'
+ORDER BY pg_relation_size(relid) DESC, relname LIMIT 1
 """
 _DATA: Final = "SELECT pg_relation_filepath('pg_catalog.pg_depend')"
 _WAL: Final = """

@@ -15,6 +15,7 @@ from outlast._internal.base.secrets import redacted_log
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.lab.interfaces.base import Cluster, HasServers
 from outlast._internal.postgres.application.control.trace import UNKNOWN
+from outlast._internal.postgres.application.tables import PROGRAM_TABLES
 from outlast._internal.postgres.application.watch import CommitWatch
 from outlast._internal.postgres.servers.views import Connection, fetch_within, within
 from outlast._internal.results.history.comparison import MeasureKind
@@ -26,12 +27,12 @@ _TABLE_BYTES_MAX: Final = 2 << 20
 _SESSION: Final = "SET track_counts = off; SET lock_timeout = '50ms'; SET jit = off"
 # A row's state is whether each column is null, and the value of each flag, enum and status column. Other values, such
 # as the name of a worker, may rightly change at a failover.
-_COUNTING_QUERIES: Final = """
+_COUNTING_QUERIES: Final = f"""
 SELECT relid::regclass::text, pg_relation_size(relid),
        format('SELECT state, count(*) FROM (SELECT unnest(ARRAY[%s]) FROM ONLY %s) AS states (state)
                WHERE state IS NOT NULL GROUP BY 1 ORDER BY 2 DESC LIMIT 100',
               concat_ws(', ', quote_literal(''), string_agg(state, ', ')), relid::regclass)
-FROM pg_stat_user_tables
+FROM {PROGRAM_TABLES}
 JOIN pg_attribute ON attrelid = relid AND attnum > 0
 JOIN pg_type ON pg_type.oid = atttypid,
 LATERAL (VALUES
@@ -39,9 +40,9 @@ LATERAL (VALUES
         format('CASE WHEN %I IS NULL THEN %L ELSE %L END', attname, ' without ' || attname, ' with ' || attname) END),
     (CASE WHEN typcategory IN ('B', 'E') OR (typcategory IN ('S', 'N') AND attname ~* '(state|status|outcome)$') THEN
         format('%L || substring(concat(%I) FROM %L)', ' with ' || attname || ' = ', attname,
-               '^[[:alpha:]_ -]{1,19}(?![[:alnum:]])|^-?[0-9]{1,3}$') END)
+               '^[[:alpha:]_ -]{{1,19}}(?![[:alnum:]])|^-?[0-9]{{1,3}}$') END)
 ) AS states (state)
-WHERE n_tup_ins + n_tup_upd > 0 AND schemaname <> 'outlast' AND relname !~ '^outlast_'
+WHERE n_tup_ins + n_tup_upd > 0
 GROUP BY relid
 """
 
