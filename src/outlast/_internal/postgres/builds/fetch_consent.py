@@ -17,6 +17,11 @@ CONFIRM: Final[ContextVar[Callable[[str], Awaitable[bool]] | None]] = ContextVar
 """The callback that asks the user a yes-or-no question. The command line sets it; the Python API never asks."""
 
 
+def is_fetch_allowed() -> bool:
+    """Return whether the user has allowed every download in advance."""
+    return os.environ.get(VARIABLE, "").lower() in _YES
+
+
 async def may_fetch(question: str) -> bool:
     """Return whether a download is allowed.
 
@@ -25,7 +30,7 @@ async def may_fetch(question: str) -> bool:
     """
     value = os.environ.get(VARIABLE, "")
     if value.lower() in (*_YES, *_NO):
-        return value.lower() in _YES
+        return is_fetch_allowed()
     if value:
         raise ConfigError(f"must be yes or no, got {value!r}", key=VARIABLE)
     confirm = CONFIRM.get()

@@ -31,8 +31,8 @@ async def install(program: str, version: str | None, as_json: bool) -> None:
 
     The other programs are for clusters that run your own files. patroni comes from PyPI, and requires a VERSION such
     as 3.0.2. The rest take no VERSION. consul comes from conda-forge. These come from the machine's apt sources:
-    arping, curl, haproxy, iproute2, keepalived, openssh, pg_auto_failover, pgbackrest, pgbouncer, pgpool, ping,
-    postgresql-common, psmisc, repmgr, rsync, vip-manager and zookeeper.
+    arping, curl, haproxy, iproute2, jq, keepalived, openssh, pg_auto_failover, pgbackrest, pgbouncer, pgpool, ping,
+    postgresql-common, procps, psmisc, repmgr, rsync, vip-manager, wget and zookeeper.
     """
     if program in PACKAGES:
         if version is not None:

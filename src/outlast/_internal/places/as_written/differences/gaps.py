@@ -28,8 +28,9 @@ from outlast._internal.places.as_written.differences.haproxy_gaps import (
 from outlast._internal.places.as_written.differences.lone_gaps import NO_ANSWER, NO_SCRIPT
 from outlast._internal.places.as_written.differences.memory_gaps import fit_memory
 from outlast._internal.places.as_written.production.entry import virtual_addresses
-from outlast._internal.places.as_written.software.packages import PACKAGES
+from outlast._internal.places.as_written.software.packages import provider_of
 from outlast._internal.places.as_written.software.programs import is_fetched, layers, locate
+from outlast._internal.postgres.builds.fetch_consent import is_fetch_allowed
 
 _SUPPLIED: Final = re.compile(
     r"sudo|systemctl|patroni(ctl)?|postgres|postmaster|psql|initdb|(create|drop)(db|user)|repmgrd?|.*-check-db-dir"
@@ -126,15 +127,23 @@ def _note_commands(
                     line=number,
                 )
             elif program not in functions and not _exists(host, program):
-                stack.differ(
-                    file.origin, f"{program} is missing", _without(PurePosixPath(program)), line=number
-                )
+                path = PurePosixPath(program)
+                if _will_be_fetched(path):
+                    stack.to_fetch.add(path.name)
+                else:
+                    stack.differ(file.origin, f"{program} is missing", _without(path), line=number)
+
+
+def _will_be_fetched(program: PurePosixPath) -> bool:
+    """Return whether the lab will have a program that this machine lacks. The files are read before any download."""
+    is_command = program.parent == PurePosixPath() or program.parent.name.endswith("bin")
+    return bool(is_command and provider_of(program.name) and is_fetch_allowed() and locate("apt-get"))
 
 
 def _without(program: PurePosixPath) -> str:
     """Return what a missing program means for the lab."""
-    if program.name in PACKAGES:
-        return f"the command fails in the lab until you run outlast install {program.name}"
+    if provider := provider_of(program.name):
+        return f"the command fails in the lab until you run outlast install {provider}"
     is_script = program.suffix in (".sh", ".py") or program.is_relative_to("/etc")
     return NO_SCRIPT if is_script else "the command fails in the lab"
 

@@ -12,7 +12,7 @@ from outlast._internal.base.errors import UnavailableError
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.services import HostService, running, services_of
 from outlast._internal.places.as_written.production.settings import script_code
-from outlast._internal.places.as_written.software.packages import install_program
+from outlast._internal.places.as_written.software.packages import install_program, provider_of
 from outlast._internal.places.as_written.software.programs import (
     locate,
     manager_extension,
@@ -23,12 +23,6 @@ from outlast._internal.postgres.builds.fetch import fetch
 from outlast._internal.postgres.builds.fetch_consent import may_fetch
 from outlast._internal.postgres.builds.install import installed
 
-_PACKAGES: Final = {
-    "ip": "iproute2",
-    "sshd": "openssh",
-    "killall": "psmisc",
-    "pg_autoctl": "pg_auto_failover",
-}
 _DAEMONS: Final = (
     "haproxy",
     "pgbouncer",
@@ -78,7 +72,7 @@ def require_programs(spec: ClusterSpec, stack: Stack) -> None:
 
 def lacking_programs(spec: ClusterSpec, stack: Stack) -> list[str]:
     """Return the arguments of ``outlast install`` for each program that is needed and missing."""
-    lacking = {_PACKAGES.get(name, name) for name in _needed(stack) - spec.bin.keys() if not locate(name)}
+    lacking = {provider_of(name) or name for name in _needed(stack) - spec.bin.keys() if not locate(name)}
     if not all(map(locate, debian_tools(stack))):
         lacking.add("postgresql-common")
     if "postgres" in spec.bin:
@@ -112,7 +106,7 @@ def _needed(stack: Stack) -> set[str]:
         needed.add("sshd")
     if any(service.settings().get("delegate_ip") for service in running(stack, "pgpool")):
         needed |= {"ping", "arping"}
-    return needed
+    return needed | stack.to_fetch
 
 
 def _brings_program(service: HostService) -> bool:

@@ -27,6 +27,7 @@ PACKAGES: Final = {
     "curl": ("curl",),
     "haproxy": ("haproxy",),
     "iproute2": ("iproute2",),
+    "jq": ("jq",),
     "keepalived": ("keepalived",),
     "openssh": ("openssh-client", "openssh-server"),
     "pg_auto_failover": ("pg-auto-failover-cli", "^postgresql-[0-9]+-auto-failover$"),
@@ -34,13 +35,32 @@ PACKAGES: Final = {
     "pgbouncer": ("pgbouncer",),
     "pgpool": ("pgpool2",),
     "postgresql-common": ("postgresql-common", "postgresql-client-common"),
+    "procps": ("procps",),
     "psmisc": ("psmisc",),
     "repmgr": ("repmgr",),
     "rsync": ("rsync",),
     "vip-manager": ("vip-manager",),
+    "wget": ("wget",),
     "zookeeper": ("zookeeper",),
 }
 """Debian's packages for each program. A program with no packages comes from conda-forge."""
+
+_COMMANDS: Final = {
+    "iproute2": ("ip", "ss"),
+    "openssh": ("sshd", "ssh", "scp"),
+    "pg_auto_failover": ("pg_autoctl",),
+    "pgpool": (
+        "pcp_attach_node",
+        "pcp_detach_node",
+        "pcp_node_info",
+        "pcp_promote_node",
+        "pcp_recovery_node",
+    ),
+    "postgresql-common": ("pg_createcluster", "pg_ctlcluster", "pg_dropcluster", "pg_lsclusters"),
+    "procps": ("kill", "pgrep", "pkill", "ps", "sysctl"),
+    "psmisc": ("killall", "fuser"),
+}
+"""The commands that come with a program of another name."""
 
 _OWN_LISTS_CONFIG: Final = """
 #clear APT::Update::Pre-Invoke;
@@ -49,6 +69,14 @@ _OWN_LISTS_CONFIG: Final = """
 Acquire::Languages "none";
 """
 """apt's hooks maintain the machine's own files, so they must not run for a private copy of the package lists."""
+
+
+def provider_of(command: str) -> str | None:
+    """Return the argument of ``outlast install`` that provides a command, or None."""
+    for name, commands in _COMMANDS.items():
+        if command in commands:
+            return name
+    return command if command in PACKAGES else None
 
 
 def program_folder(name: str) -> Path:
