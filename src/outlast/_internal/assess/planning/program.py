@@ -18,6 +18,7 @@ from outlast._internal.base.secrets import redacted_command
 from outlast._internal.drill.run.prepare import check_workloads, plan_drill
 from outlast._internal.lab.interfaces.assessment import AssessedProgram
 from outlast._internal.places.as_written.scenarios.program_failures import StackProgramCatalog
+from outlast._internal.postgres.application.env_files import env_file_warnings
 from outlast._internal.postgres.application.overrides import with_program
 from outlast._internal.postgres.failures.for_programs import ProgramCatalog
 from outlast._internal.results.history.review import ReviewItem
@@ -54,6 +55,8 @@ async def read_program(
     if spec.runtime != "netns":
         raise ConfigError("a program is assessed only with the netns runtime", key="runtime")
     check_workloads(plan_drill(template, None).drill, spec)
+    for warning in env_file_warnings(template):
+        listener.warn(warning)
     catalog_type = StackProgramCatalog if spec.traits.runs_user_files else ProgramCatalog
     catalog = catalog_type(spec, template, rto_s)
     program = AssessedProgram(

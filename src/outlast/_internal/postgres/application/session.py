@@ -30,9 +30,11 @@ from outlast._internal.drill.workloads.base import LoadContext
 from outlast._internal.drill.workloads.config import WORKER_ENV, WorkerConfig
 from outlast._internal.drill.workloads.programs import ProgramNotStartedError
 from outlast._internal.lab.clusters.health import wait_until_healthy
+from outlast._internal.lab.hosts import outside_sockets
 from outlast._internal.lab.hosts.base import Program
 from outlast._internal.lab.interfaces.safety import ConfinesLoad
 from outlast._internal.postgres.application import (
+    env_files,
     environment,
     http_settings,
     http_start,
@@ -161,8 +163,14 @@ class ProgramSession:
             self._activity.control = self._control
             self._activity.start()
             self._printed.start(self._log, self._drain_file.with_suffix(worker.RESPONSES_SUFFIX))
+        await self._list_outside_sockets()
+
+    async def _list_outside_sockets(self) -> None:
+        if not isinstance(self._cluster, ConfinesLoad):
+            await asyncio.to_thread(outside_sockets.list_for, self._host.folder, self._cluster.lab.runtime)
 
     async def _set_up(self) -> None:
+        await self._list_outside_sockets()
         path = self._host.folder / f"{self._config.name}.json"
         self._config.write(path)
         argv = [sys.executable, "-m", worker.__name__, str(path), "--setup"]
@@ -358,9 +366,12 @@ class ProgramSession:
             what += ". The lab has no TLS, so add --set workload.command.env.PGSSLMODE=disable"
         if re.search(r"could not match \d+ port numbers", quoted):
             what += ". PGPORT lists a port for each node, so use $OUTLAST_PORT together with $OUTLAST_HOST"
-        return ProgramNotStartedError(
-            f"{what}. Its output ends with:{quoted}" if lines else f"{what}, and printed nothing"
-        )
+        if not lines:
+            what += ", and printed nothing"
+        if not (self._watch and self._watch.sampler.has_seen_session):
+            for warning in env_files.warnings_in(Path(self._settings.directory)):
+                what += f". {warning}"
+        return ProgramNotStartedError(f"{what}. Its output ends with:{quoted}" if lines else what)
 
     def _last_lines(self) -> list[str]:
         text = end_of(self._log).decode(errors="replace") if self._log.exists() else ""

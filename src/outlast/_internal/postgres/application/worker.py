@@ -24,6 +24,7 @@ from typing import Any, Final, TypedDict
 
 from outlast._internal.drill.workloads import WORKLOADS
 from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.lab.hosts import outside_sockets
 from outlast._internal.lab.hosts.agent import syscalls
 from outlast._internal.lab.net.rtnetlink import RtNetlink
 from outlast._internal.lab.net.ruleset import hardware_address
@@ -211,6 +212,7 @@ def main(arguments: list[str]) -> int:
     if application["private_directory"]:
         own = [Path.cwd(), Path(config.ops_folder).parent]
         private_directory.make_private(Path(config.folder), Path.cwd() / private_directory.STORE, own)
+    outside_sockets.block(Path(arguments[0]).parent)
     env = {**os.environ, **application["env"], "PWD": config.folder}
     if "--setup" in arguments:
         return _set_up(application["setup"], config.folder, env)

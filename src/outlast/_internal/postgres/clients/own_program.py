@@ -32,6 +32,7 @@ from outlast._internal.base.secrets import redacted_log, secrets_of_program
 from outlast._internal.drill.workloads import WORKLOADS
 from outlast._internal.drill.workloads.base import OwnProgram
 from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.lab.hosts import outside_sockets
 from outlast._internal.postgres.clients.connection_probe import probing_connections
 from outlast._internal.postgres.clients.line_protocol import OPEN_MAX, LineRecorder
 from outlast._internal.results.history.heartbeat import Heartbeat, handle_signals
@@ -263,6 +264,7 @@ def main(arguments: list[str]) -> int:
     for good without an ``ok`` line.
     """
     configs = [WorkerConfig.read(Path(path)) for path in arguments]
+    outside_sockets.block(Path(arguments[0]).parent)
     workers = [ProgramWorker(config) for config in configs]
 
     def stop() -> None:

@@ -60,11 +60,12 @@ from outlast._internal.frontends.cli.options import (
     set_option,
     webhook_option,
 )
-from outlast._internal.frontends.cli.output import EXIT_CODES, asynchronous, print_json, say
+from outlast._internal.frontends.cli.output import EXIT_CODES, asynchronous, print_json, say, warn
 from outlast._internal.frontends.cli.report_files import check_outputs, write_junit
 from outlast._internal.lab.clusters import lookup
 from outlast._internal.lab.hosts.program_folders import PROGRAM_PATHS
 from outlast._internal.lab.interfaces.startup import ONLY_OWN_CLIENTS
+from outlast._internal.postgres.application.env_files import env_file_warnings
 from outlast._internal.postgres.application.overrides import HTTP_KEY, with_program
 from outlast._internal.results.checkers.base import worst
 from outlast._internal.results.history.store import load_run
@@ -218,6 +219,8 @@ async def drill(names: Sequence[str], options: DrillOptions) -> int:
     ]
     reports, stores = [], []
     for name, (ready, spec) in zip(names, planned, strict=True):
+        for warning in env_file_warnings(ready.drill):
+            warn(warning)
         replay = ["outlast", "drill", name, *given(("--duration", options.duration)), *options.words()]
         if program:
             replay += given(*(("--http", url) for url in options.http))

@@ -20,8 +20,10 @@ from outlast._internal.base.config.drill import ClientsSpec
 from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.drill.workloads.config import WorkerConfig
+from outlast._internal.lab.hosts import outside_sockets
 from outlast._internal.lab.hosts.base import Host, Program
 from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.lab.interfaces.safety import ConfinesLoad
 from outlast._internal.postgres.clients.program_files import stage_program
 from outlast._internal.postgres.workloads.drivers.kit import SETUPS, Driver
 from outlast._internal.postgres.workloads.drivers.orders import OWN, PREFIX
@@ -93,6 +95,8 @@ async def driver_configs(
         raise UnavailableError(
             f"none of the drivers can run on this machine: {'; '.join(dict.fromkeys(lacks))}"
         )
+    if OWN in setups and not isinstance(cluster, ConfinesLoad):
+        await asyncio.to_thread(outside_sockets.list_for, host.folder, cluster.lab.runtime)
     return configs
 
 
