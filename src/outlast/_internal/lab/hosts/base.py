@@ -9,7 +9,7 @@ from __future__ import annotations
 import signal as signals
 import socket
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from pathlib import Path
 from typing import Protocol
@@ -81,6 +81,10 @@ class Program:
     module: bool = False
     host_time: bool = True
     coarse_timers: bool = False
+
+    def with_env(self, variables: Mapping[str, str]) -> Program:
+        """Return this program with more environment variables, which override its own."""
+        return replace(self, env={**(self.env or {}), **variables})
 
 
 class Process(Protocol):

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Protocol, runtime_checkable
 
 from outlast._internal.base.documents import JSON
+from outlast._internal.lab.hosts.base import Host, Program
 
 
 @runtime_checkable
@@ -112,4 +113,13 @@ class ExpectsResets(Protocol):
 
     async def expect_reset(self, host: str) -> bool:
         """Arrange the worst case for a host's reset, and return whether that was possible."""
+        ...
+
+
+@runtime_checkable
+class HasHostTools(Protocol):
+    """A cluster whose own tools, such as patronictl, need settings to work in ``outlast exec``."""
+
+    async def with_tool_settings(self, host: Host, command: Program) -> Program:
+        """Return a user's command with the variables, default arguments and user ID that those tools need."""
         ...

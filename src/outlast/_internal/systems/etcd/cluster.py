@@ -8,7 +8,7 @@ from typing import ClassVar, Final
 
 from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
 from outlast._internal.base.errors import ClusterError
-from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.hosts.base import Host, Lab, Program
 from outlast._internal.lab.interfaces import http
 from outlast._internal.lab.interfaces.base import OutageModel, RouteView
 from outlast._internal.lab.interfaces.consensus import ConsensusCluster
@@ -65,6 +65,10 @@ class EtcdCluster(ConsensusCluster):
         state = "leader" if leader == node.name else "follower" if leader else "candidate"
         trouble = status.errors or ("" if leader else "no known leader")
         return MemberLook(leader, status.term, status.index, status.applied, state, trouble)
+
+    async def with_tool_settings(self, host: Host, command: Program) -> Program:
+        """Point etcdctl at this cluster."""
+        return member.with_etcdctl_settings(host, self.spec.nodes, command)
 
     async def start_server(self, node: NodeSpec) -> None:
         """Start etcd."""

@@ -239,6 +239,28 @@ def _tls_arguments(folder: Path) -> list[str]:
     return [f"--{side}{option}" for side in ("", "peer-") for option in options]
 
 
+def with_etcdctl_settings(host: Host, members: Sequence[NodeSpec], command: Program) -> Program:
+    """Point a user's etcdctl command at the host's own member, or at all members if the host runs none.
+
+    etcdctl refuses an option that is also set by a variable. So a shell gets no variables, and neither does an option
+    that the user gave.
+    """
+    if Path(command.argv[0]).name != "etcdctl":
+        return command
+    options = {}
+    scheme = "http"
+    if certificates.has_tls(host.folder):
+        scheme = "https"
+        own = str(host.folder / certificates.HOST_PEM)
+        options = {"cert": own, "key": own, "cacert": str(host.folder / certificates.TRUSTED)}
+    targets = [member for member in members if member.name == host.name] or members
+    options["endpoints"] = ",".join(f"{scheme}://{member.address}:{CLIENT_PORT}" for member in targets)
+    given = {argument.partition("=")[0] for argument in command.argv}
+    return command.with_env(
+        {f"ETCDCTL_{name.upper()}": value for name, value in options.items() if f"--{name}" not in given}
+    )
+
+
 async def is_healthy(lab: Lab, member: NodeSpec, timeout_s: float = 1.0) -> bool:
     """Return whether a member responds and reports that it is healthy, which requires a leader."""
     try:

@@ -151,6 +151,12 @@ class PatroniServers(OperableServers):
             settings.NODE_CONF: settings.node_conf(node).encode(),
         }
 
+    async def with_tool_settings(self, host: Host, command: Program) -> Program:
+        """Point patronictl at the node's configuration, and etcdctl at the DCS of the host's site."""
+        if (host.folder / MEMBER_FILE).exists():
+            command = command.with_env({"PATRONICTL_CONFIG_FILE": str(host.folder / MEMBER_FILE)})
+        return etcd.with_etcdctl_settings(host, site_of(self.spec, host.name).dcs, command)
+
     def process_names(self, node: str) -> tuple[str, ...]:
         """Return the process names that ``process_ids`` accepts for a node."""
         return (

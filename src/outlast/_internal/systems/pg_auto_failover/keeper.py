@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -154,6 +155,25 @@ async def command(
         said = " ".join((done.stderr or done.stdout).strip().splitlines()[-3:])
         raise ClusterError(f"pg_autoctl {' '.join(arguments[:3])} failed on {host.name}: {said}")
     return done
+
+
+async def with_tool_settings(spec: ClusterSpec, host: Host, program: Program) -> Program:
+    """Return a user's command with the settings by which pg_autoctl finds the host's node or monitor."""
+    program = program.with_env(
+        {
+            "PGDATA": str(host.folder / "data"),
+            "XDG_CONFIG_HOME": str(host.folder / "home/.config"),
+            "XDG_DATA_HOME": str(host.folder / "home/.local/share"),
+            "XDG_RUNTIME_DIR": settings.SOCKET_DIR,
+        }
+    )
+    tool, *arguments = program.argv
+    if Path(tool).name != PROCESS:
+        return program
+    if tool == PROCESS:
+        tool = program_of(spec, PROCESS)
+    env = await _environment(spec, host, find(spec.version, postgres_origin(spec)))
+    return replace(program.with_env(env), argv=[tool, *arguments], uid=POSTGRES_UID)
 
 
 def time_out_words(spec: ClusterSpec) -> list[tuple[str, str]]:

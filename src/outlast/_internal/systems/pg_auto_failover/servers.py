@@ -12,7 +12,7 @@ from typing import Final
 import psycopg
 
 from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
-from outlast._internal.lab.hosts.base import Host, Lab
+from outlast._internal.lab.hosts.base import Host, Lab, Program
 from outlast._internal.lab.interfaces.base import ClusterView, NodeView, OutageModel, Role
 from outlast._internal.lab.interfaces.credentials import Credentials
 from outlast._internal.lab.interfaces.probes import leadership_trouble
@@ -112,6 +112,12 @@ class PgAutoFailoverServers(OperableServers):
         """Return the configuration files to write to a node's host, by path."""
         conf = settings.node_conf(node, POSTGRESQL.of(self.spec).parameters)
         return {**super().node_files(node, host), settings.NODE_CONF: conf.encode()}
+
+    async def with_tool_settings(self, host: Host, command: Program) -> Program:
+        """Point pg_autoctl at the host's data directory, on a node or on the monitor."""
+        if host.name not in (self.monitor_node, *(node.name for node in self.spec.nodes)):
+            return command
+        return await keeper.with_tool_settings(self.spec, host, command)
 
     def process_names(self, node: str) -> tuple[str, ...]:
         """Return the process names that ``process_ids`` accepts. The monitor has the same processes as a data node."""

@@ -8,7 +8,8 @@ Source: Pgpool-II manual, "PCP commands".
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from pathlib import Path
 from typing import Final
 
 from outlast._internal.base.errors import ClusterError, HostError
@@ -19,6 +20,7 @@ from outlast._internal.systems.pgpool.settings import PCP_PASSFILE, PCP_PORT, PC
 
 CALL_TIMEOUT_S: Final = 10.0
 LONG_TIMEOUT_S: Final = 90.0
+_LOGIN: Final = ("-h", "127.0.0.1", "-p", str(PCP_PORT), "-U", PCP_USER, "-w")
 _DROPPED: Final = "unable to read data from socket"
 _NOT_REPEATABLE: Final = ("pcp_detach_node", "pcp_promote_node", "pcp_recovery_node")
 """The tools that are never retried, because a second call could start a second failover or recovery."""
@@ -164,17 +166,7 @@ class Pcp:
         return done.stdout
 
     async def _run(self, tool: str, arguments: tuple[str, ...], timeout_s: float) -> Completed:
-        argv = [
-            program(tool, self._host.image),
-            "-h",
-            "127.0.0.1",
-            "-p",
-            str(PCP_PORT),
-            "-U",
-            PCP_USER,
-            "-w",
-            *arguments,
-        ]
+        argv = [program(tool, self._host.image), *_LOGIN, *arguments]
         env = {"PCPPASSFILE": str(self._host.folder / PCP_PASSFILE)}
         try:
             return await self._host.run(
@@ -184,6 +176,17 @@ class Pcp:
             raise PcpError(str(error)) from error
         except HostError as error:
             raise PcpError(f"host {self._host.name} is down: {error.message}") from error
+
+
+def with_pcp_login(host: Host, command: Program) -> Program:
+    """Return a user's command with the login to the host's Pgpool-II. The user's options come last, so they win."""
+    command = command.with_env({"PCPPASSFILE": str(host.folder / PCP_PASSFILE)})
+    tool, *arguments = command.argv
+    # The tools recognise these options only as their first argument.
+    asks_for_help = not {"--help", "-?", "--version", "-V"}.isdisjoint(arguments)
+    if asks_for_help or not Path(tool).name.startswith("pcp_"):
+        return command
+    return replace(command, argv=[tool, *_LOGIN, *arguments])
 
 
 def setting_values(text: str) -> dict[str, str]:

@@ -26,7 +26,7 @@ from outlast._internal.systems.pgpool import agent, agent_protocol, command, set
 from outlast._internal.systems.pgpool.attachment import attached_nodes
 from outlast._internal.systems.pgpool.balancer import PROCESS
 from outlast._internal.systems.pgpool.balancers import Balancers
-from outlast._internal.systems.pgpool.pcp import NodeInfo
+from outlast._internal.systems.pgpool.pcp import NodeInfo, with_pcp_login
 from outlast._internal.systems.pgpool.rest import program as rest
 from outlast._internal.systems.pgpool.section import PGPOOL
 from outlast._internal.systems.streaming import settings as servers
@@ -60,6 +60,10 @@ class BalancedServers(ReplicationCluster):
     def number(self, node: str) -> int:
         """Return the number by which Pgpool-II identifies a node, as in ``backend_hostname0``."""
         return settings.node_ids(self.spec)[node]
+
+    async def with_tool_settings(self, host: Host, command: Program) -> Program:
+        """Let the pcp_* tools on a balancer's host log in to its Pgpool-II."""
+        return with_pcp_login(host, command) if host.name in self.balancers.names else command
 
     # Status
 

@@ -71,6 +71,12 @@ class RepmgrCluster(pg.OperableServers):
         """Return the files for a node's host, by path: the password file, repmgr.conf and the server's parameters."""
         return {**super().node_files(node, host), **settings.files(self.spec, node)}
 
+    async def with_tool_settings(self, host: sdk.Host, command: sdk.Program) -> sdk.Program:
+        """Point repmgr at the configuration of the host's member."""
+        if Path(command.argv[0]).name != "repmgr" or not (host.folder / settings.CONF).exists():
+            return command
+        return await self.member(host.name).with_tool_settings(command)
+
     # status
 
     async def view(self) -> sdk.ClusterView:

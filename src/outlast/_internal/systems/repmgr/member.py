@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import signal
 from contextlib import AbstractAsyncContextManager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
@@ -56,6 +56,14 @@ class RepmgrMember:
         if done.code != 0:
             reason = "\n".join(done.stderr.strip().splitlines()[-4:])
             raise ClusterError(f"{command} failed on {host.name}: {reason}")
+
+    async def with_tool_settings(self, command: Program) -> Program:
+        """Return a user's repmgr command with the member's configuration, and as postgres: repmgr refuses root."""
+        tool, *arguments = command.argv
+        program = await self._program("repmgr", *arguments)
+        if tool == "repmgr":
+            tool = program.argv[0]
+        return replace(command, argv=[tool, *program.argv[1:]], uid=program.uid)
 
     async def start_server(self) -> None:
         """Start the server in the role that its data directory has, unless it is already running."""

@@ -15,8 +15,11 @@ from outlast._internal.frontends.cli.output import asynchronous, print_json
 from outlast._internal.lab.clusters import lookup
 from outlast._internal.lab.hosts.agent import syscalls
 from outlast._internal.lab.hosts.agent.programs import minimal_env, psql_env
-from outlast._internal.lab.hosts.base import Program
+from outlast._internal.lab.hosts.base import Host, Lab, Program
+from outlast._internal.lab.interfaces.hooks import HasHostTools
 from outlast._internal.postgres.builds.clients import lab_build
+
+_LOG: Final = "log/exec.log"
 
 
 @click.command(name="exec", cls=ProgramCommand)
@@ -29,6 +32,8 @@ async def execute(lab: str | None, host: str, argv: tuple[str, ...], as_json: bo
     """Run a command on one of the lab's hosts.
 
     Put -- before the command, so that its options are passed to it. With --json, the result includes its output.
+
+    The manager's own tools need no connection options: patronictl, etcdctl, pg_autoctl, repmgr and pcp_*.
     """
     opened = lookup.open_lab(lab)
     hosts = opened.hosts
@@ -41,18 +46,8 @@ async def execute(lab: str | None, host: str, argv: tuple[str, ...], as_json: bo
     streams = _terminal()
     if as_json:
         streams[1:] = [syscalls.memfd_create("stdout"), syscalls.memfd_create("stderr")]
-    env = psql_env(machine.folder)
     try:
-        # A host that runs the user's own deployment files has a script named enter, which runs a command in that
-        # host's environment.
-        if (enter := machine.folder / "enter").exists():
-            command = [str(enter), "--", *command]
-        elif build := lab_build(opened):
-            python, _, others = minimal_env(machine.folder)["PATH"].partition(":")
-            # Put the lab's PostgreSQL on PATH. The Python directory stays first, unless it contains another psql.
-            first = [build.bin_dir, python] if Path(python, "psql").exists() else [python, build.bin_dir]
-            env["PATH"] = ":".join(map(str, (*first, others)))
-        program = Program(command[0], command, "log/exec.log", env=env)
+        program = await _program(opened, machine, command)
         process = await machine.attach(program, streams)
     except HostError as error:  # the program does not exist, or the host is powered off
         raise UnavailableError(
@@ -63,6 +58,27 @@ async def execute(lab: str | None, host: str, argv: tuple[str, ...], as_json: bo
         said = [_written(stream) for stream in streams[1:]]
         print_json({"host": host, "code": code, "stdout": said[0], "stderr": said[1]})
     return code if code >= 0 else 128 - code
+
+
+async def _program(lab: Lab, host: Host, command: list[str]) -> Program:
+    """Return the program that runs a user's command in the host's environment."""
+    env = psql_env(host.folder)
+    # A host that runs the user's own deployment files has a script named enter, which sets up its environment.
+    if (enter := host.folder / "enter").exists():
+        return Program(str(enter), [str(enter), "--", *command], _LOG, env=env)
+    if build := lab_build(lab):
+        python, _, others = minimal_env(host.folder)["PATH"].partition(":")
+        # Put the lab's PostgreSQL on PATH. The Python directory stays first, unless it contains another psql.
+        first = [build.bin_dir, python] if Path(python, "psql").exists() else [python, build.bin_dir]
+        env["PATH"] = ":".join(map(str, (*first, others)))
+    program = Program(command[0], command, _LOG, env=env)
+    try:
+        cluster = lookup.attach(lab.name)
+    except UnavailableError:  # commands must also run in a lab that has not finished starting
+        return program
+    if isinstance(cluster, HasHostTools):
+        return await cluster.with_tool_settings(host, program)
+    return program
 
 
 def _written(file: int) -> str:
