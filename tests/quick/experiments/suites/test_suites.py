@@ -10,8 +10,9 @@ import pytest
 
 from outlast._internal.base.config import load_cluster, load_drill
 from outlast._internal.base.errors import ClusterError
+from outlast._internal.drill.run.request import RunRequest
 from outlast._internal.experiments.suites import toolkit
-from outlast._internal.experiments.suites.suite import load_suite
+from outlast._internal.experiments.suites.suite import _member, load_suite
 from outlast._internal.experiments.suites.toolkit import within_limit
 from outlast._internal.lab.interfaces.base import HasLeaderRecord
 from outlast._internal.postgres.suites import application, healthcare_checks, queries
@@ -105,3 +106,11 @@ async def test_a_client_that_never_recovers_exceeds_the_longest_wait(stage, monk
     monkeypatch.setattr(application, "FAILOVER_S_MAX", 0.1)
     verdicts = {finding.name: finding.verdict for finding in await application._open_transactions(stage)}
     assert verdicts["longest_wait_s"] is Verdict.FAIL
+
+
+@pytest.mark.parametrize("name", ["failover", "integration", "node-loss"])
+@pytest.mark.parametrize("chosen", [None, "pg_auto_failover"])
+def test_a_suite_runs_every_drill_on_patroni_or_on_the_chosen_system(name: str, chosen: str | None) -> None:
+    suite = load_suite(name)
+    request = RunRequest(seed=1, system=chosen)
+    assert {_member(drill, suite, request).spec.system for drill in suite.drills} == {chosen or "patroni"}

@@ -1,1 +1,2 @@
 title: Node crashes, power failures, switchovers and failover priorities
+system: patroni

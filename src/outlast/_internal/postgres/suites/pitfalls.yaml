@@ -38,7 +38,7 @@ cases:
       why: the standbys cannot resolve the primary's host name, so commits block
       must: true
   - name: last-node-waits-control
-    title: last-node-waits with timeline.0.heal=end
+    title: last-node-waits on pg_auto_failover with timeline.0.heal=end
     drill: last-node-waits
     system: pg_auto_failover
     settings: [timeline.0.heal=end]

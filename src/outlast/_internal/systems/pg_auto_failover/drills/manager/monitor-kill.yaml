@@ -2,7 +2,7 @@
 # Method: the monitor's host is powered off under load for longer than the downtime limit. After the monitor has
 # returned, the primary's host is powered off, and a standby must take over.
 # Expected verdict: pass.
-title: Power off the monitor, restore it, then power off the primary
+title: Power off pg_auto_failover's monitor, restore it, then power off the primary
 cluster: {preset: pg_auto_failover, profile: fast}
 needs: [has-monitor]
 workload: {append: {clients: 8, rate: 100/s}}

@@ -2,7 +2,7 @@
 # Method: the primary and one standby lose power, and the standby returns 10 s later. Either standby may have confirmed
 # a commit, so the surviving node stays in report_lsn until both standbys have reported to the monitor.
 # Expected verdict: pass.
-title: Power off the primary and a standby, then restore only the standby
+title: With pg_auto_failover, power off the primary and a standby, then restore only the standby
 cluster: {preset: pg_auto_failover, profile: fast, sync: strict, dataset: null, services: [], ports: {}}
 workload: {append: {clients: 4, rate: 50/s}}
 timeline:

@@ -3,7 +3,7 @@
 # 4 s later. With --set fsync=off, acknowledged messages are lost and the drill fails. Requires root.
 # Expected verdict: pass.
 # Source: ALICE (Pillai et al., OSDI 2014).
-title: Cut the power to all members at once and check for data loss
+title: Cut the power to all raftlog members at once and check for data loss
 cluster: {preset: raftlog, disks: on}
 workload: {log: {clients: 8, rate: 200/s}}
 timeline:
