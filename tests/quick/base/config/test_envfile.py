@@ -73,6 +73,14 @@ def test_the_shipped_files_leave_a_margin_below_30_s_and_are_exported(name):
     assert FAST_URI in exported
 
 
+def test_the_readme_starts_a_pg_auto_failover_lab_that_fails_over_within_30_s():
+    readme = (EXAMPLES.parent / "README.md").read_text()
+    option, file = readme.partition("`outlast up pg_auto_failover")[2].partition("`")[0].split()
+    assert option == "--env-file"
+    spec = load_env_file(EXAMPLES.parent / file).applied_to(load_cluster("pg_auto_failover"))
+    assert outage_model(spec).outage_s < 30
+
+
 def test_set_overrides_the_timeouts_of_an_env_file():
     sets = ["pg_auto_failover={primary_demote_timeout: 9000}", "postgresql.parameters.wal_sender_timeout=9s"]
     env = load_env_file(EXAMPLES / ".env.test").without_timeouts_in(sets)
