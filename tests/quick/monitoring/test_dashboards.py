@@ -115,3 +115,11 @@ def test_a_folder_that_cannot_be_written_is_refused(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     with pytest.raises(UnavailableError, match="cannot write"):
         write_all(tmp_path / "file", "http://h")
+
+
+def test_rows_written_have_an_axis_without_the_far_more_numerous_rows_read() -> None:
+    panels = json.loads(dashboard_json("read-write-load"))["panels"]
+    queries = [json.dumps(panel.get("targets")) for panel in panels]
+    of_writes = [query for query in queries if "inserts_total" in query]
+    assert of_writes
+    assert not any("rows_read_total" in query for query in of_writes)

@@ -10,6 +10,7 @@ from outlast._internal.monitoring.grafana.model import (
     DashboardRow,
     Query,
     one,
+    side_by_side,
 )
 
 BOARD: Final = Dashboard(
@@ -75,18 +76,21 @@ BOARD: Final = Dashboard(
         ),
         DashboardRow(
             "Reads and writes",
-            (
-                DashboardPanel(
-                    "Rows read and written",
-                    "Rows per second across all nodes.",
-                    (
-                        Query("sum(rate(outlast_node_rows_read_total[10s]))", "read"),
-                        Query(
-                            "sum(rate(outlast_node_inserts_total[10s]) + rate(outlast_node_updates_total[10s])"
-                            " + rate(outlast_node_deletes_total[10s]))",
-                            "written",
-                        ),
-                    ),
+            side_by_side(
+                # Reads can outnumber writes a thousandfold, so the two cannot share an axis.
+                one(
+                    "Rows read",
+                    "Rows read per second across all nodes.",
+                    "sum(rate(outlast_node_rows_read_total[10s]))",
+                    "read",
+                    "ops",
+                ),
+                one(
+                    "Rows written",
+                    "Rows inserted, updated or deleted per second across all nodes.",
+                    "sum(rate(outlast_node_inserts_total[10s]) + rate(outlast_node_updates_total[10s])"
+                    " + rate(outlast_node_deletes_total[10s]))",
+                    "written",
                     "ops",
                 ),
                 DashboardPanel(
