@@ -11,6 +11,7 @@ from functools import partial
 
 import pytest
 from daemon import need_daemon
+from limited_kernel import NO_BRIDGE_FILTER, imitate
 
 from outlast._internal.base.config import ClusterSpec
 from outlast._internal.base.documents import JSON
@@ -22,6 +23,8 @@ from outlast._internal.lab.hosts.runtimes import LabPlan
 from outlast._internal.lab.hosts.state import labs_folder
 
 CLIENT = "client-1"
+IN_HOSTS = "in-hosts"
+"""Namespaces on a kernel that cannot filter on a bridge."""
 
 
 @dataclass
@@ -75,17 +78,23 @@ ClusterMaker = Callable[..., AbstractAsyncContextManager[Cluster]]
 @pytest.fixture(
     params=[
         pytest.param(runtimes.NETNS),
+        pytest.param(IN_HOSTS),
         pytest.param(runtimes.DOCKER, marks=[pytest.mark.slow, pytest.mark.xdist_group("docker")]),
     ]
 )
-def make_cluster(request: pytest.FixtureRequest) -> ClusterMaker:
+def make_cluster(request: pytest.FixtureRequest, tmp_path, monkeypatch) -> ClusterMaker:
     """Create a cluster of hosts, and check afterwards that it left nothing behind."""
+    if request.param == IN_HOSTS:
+        imitate(NO_BRIDGE_FILTER, tmp_path, monkeypatch)
+        return cluster_of_three
     if request.param == runtimes.DOCKER:
         need_daemon()
     return partial(cluster_of_three, runtime=request.param)
 
 
-@pytest.fixture
-def make_netns_cluster() -> ClusterMaker:
+@pytest.fixture(params=[runtimes.NETNS, IN_HOSTS])
+def make_netns_cluster(request: pytest.FixtureRequest, tmp_path, monkeypatch) -> ClusterMaker:
     """Create a cluster whose hosts are namespaces."""
+    if request.param == IN_HOSTS:
+        imitate(NO_BRIDGE_FILTER, tmp_path, monkeypatch)
     return cluster_of_three

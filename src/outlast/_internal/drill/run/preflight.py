@@ -10,7 +10,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from outlast._internal.base.config import ClusterSpec, check_targets
-from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.config.tour import TourStep
+from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.drill.faults.base import Mechanism
 from outlast._internal.drill.faults.registry import fault
 from outlast._internal.drill.run.load import CLIENT_HOST
@@ -48,3 +49,14 @@ def preflight(planned: PlannedDrill, spec: ClusterSpec, *, is_up: bool = False) 
     # In a consensus group the first primary is unknown, because the members elect their leader.
     first_primary = spec.primary().name if isinstance(cluster, HasServers) else None
     prepare_drill(planned, cluster, first_primary=first_primary)
+    tour = planned.drill.tour
+    if tour and _cuts_replication(tour, spec):
+        reason = fault("net_partition").unavailable_reason(cluster)
+        if reason:
+            raise UnavailableError(f"this step of the tour cuts replication, but {reason}")
+
+
+def _cuts_replication(tour: TourStep, spec: ClusterSpec) -> bool:
+    """Return whether a step of the tour needs a partition that its timeline does not show."""
+    chooses_successor = tour.steering != "none" and len(spec.nodes) > 2
+    return tour.kind == "takeover" and (tour.diverges or chooses_successor)

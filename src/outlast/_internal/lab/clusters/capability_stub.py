@@ -7,6 +7,7 @@ process names, is therefore decided by the same code as in a running lab.
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -20,7 +21,7 @@ from outlast._internal.lab.hosts.base import Ability, Lab, PublishedPort
 from outlast._internal.lab.interfaces import credentials
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.registry import system
-from outlast._internal.lab.net.base import Conditions
+from outlast._internal.lab.net.base import Conditions, KernelPart, unsupported_reason
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,16 +34,25 @@ class PlannedHost:
 
 
 class PlannedNet:
-    """The network of a lab that does not exist yet.
+    """The network of a lab that does not exist yet."""
 
-    It reports every feature as available, because only a running lab can test what the kernel supports.
-    """
+    def __init__(self, runtime: str = runtimes.NETNS) -> None:
+        self._runtime = runtime
 
-    def unavailable(self, conditions: Conditions) -> None:
-        """Return None: every network impairment, such as delay or packet loss, is assumed to be supported."""
+    def unavailable(self, conditions: Conditions) -> str | None:
+        """Return why the lab will be unable to apply the conditions, or None."""
+        return unsupported_reason(conditions, self._missing())
 
-    def unavailable_reset(self) -> None:
-        """Return None: connection resets are assumed to be available."""
+    def unavailable_reset(self) -> str | None:
+        """Return why the lab will be unable to reset connections, or None."""
+        return self._missing().get(KernelPart.RESET)
+
+    def _missing(self) -> Mapping[str, str | None]:
+        if self._runtime != runtimes.NETNS or sys.platform != "linux":
+            return {}  # the hosts may have another kernel, which only the running lab can test
+        from outlast._internal.lab.hosts.netns.kernel_trial import missing_parts
+
+        return missing_parts()
 
 
 class PlannedLab:
@@ -51,7 +61,7 @@ class PlannedLab:
     def __init__(self, folder: Path, spec: ClusterSpec, hosts: Mapping[str, PlannedHost]) -> None:
         self.name, self.runtime, self.folder, self.hosts = spec.name, spec.runtime, folder, hosts
         self.published: Mapping[str, PublishedPort] = {}
-        self.net = PlannedNet()
+        self.net = PlannedNet(spec.runtime)
 
     def lacks(self, ability: Ability) -> str | None:
         """Return why the lab's hosts will lack an ability on this machine, or None if they will have it."""

@@ -36,6 +36,7 @@ _MECHANISMS: Final = {
     "rate": "limited rate",
     "reset": "connection resets",
 }
+_KERNEL_REMEDY: Final = "load that option's module with modprobe, or use a kernel that has the option"
 ELSEWHERE: Final = "use Outlast's container (see docs/install.md), WSL2 or a Linux virtual machine"
 _PYTHON_MIN: Final = (3, 11)
 
@@ -112,9 +113,7 @@ async def _try_lab() -> list[Diagnosis]:
             diagnoses.append(
                 Diagnosis(f"network: {purpose}", CheckState.OK, "verified in a test lab")
                 if why is None
-                else Diagnosis(
-                    f"network: {purpose}", CheckState.MISSING, why, "modprobe nf_tables nfnetlink_queue"
-                )
+                else Diagnosis(f"network: {purpose}", CheckState.MISSING, why, _KERNEL_REMEDY)
             )
         diagnoses.append(
             Diagnosis("netem", CheckState.OK, "verified in a test lab")

@@ -78,6 +78,22 @@ class KernelPart(StrEnum):
     RESET = "reset"
 
 
+def unsupported_reason(conditions: Conditions, missing: Mapping[str, str | None]) -> str | None:
+    """Return why a kernel cannot apply the conditions, given the reason for each ``KernelPart`` that it lacks."""
+    by_netem = conditions.suits_netem and not missing.get(KernelPart.NETEM)
+    needed = {
+        KernelPart.DROP: conditions.cuts,
+        KernelPart.LOSS: 0 < conditions.loss_percent < 100,
+        KernelPart.QUEUE: (conditions.holds and not by_netem) or conditions.corrupt_percent > 0,
+        KernelPart.DUPLICATE: conditions.duplicate_percent > 0,
+        KernelPart.RATE: conditions.rate_kbit > 0,
+    }
+    for part, is_needed in needed.items():
+        if is_needed and missing.get(part):
+            return missing[part]
+    return None
+
+
 class Packets(StrEnum):
     """The kinds of packet on a link that a rule can apply to."""
 

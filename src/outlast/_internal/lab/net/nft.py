@@ -33,7 +33,9 @@ HOOK_PREROUTING: Final = 0
 HOOK_FORWARD: Final = 2
 HOOK_POSTROUTING: Final = 4
 HOOK_ARP_OUT: Final = 1
-HOOK_EGRESS: Final = 1  # a per-device hook, in FAMILY_NETDEV
+# These two are per-device hooks, in FAMILY_NETDEV.
+HOOK_INGRESS: Final = 0
+HOOK_EGRESS: Final = 1
 
 _SUBSYSTEM: Final = 10
 _NEWTABLE, _DELTABLE, _NEWCHAIN, _NEWRULE, _DELRULE, _NEWSET, _NEWSETELEM = 0, 2, 3, 6, 8, 9, 12
@@ -274,6 +276,16 @@ def multicast_between(in_index: int, out_index: int) -> list[Expression]:
         _compare(_EQUAL, struct.pack("=I", in_index)),
         _meta(_META_OIF),
         _compare(_EQUAL, struct.pack("=I", out_index)),
+    ]
+
+
+def multicast_from(mac: bytes) -> list[Expression]:
+    """Match IPv4 multicast frames that have this source MAC address."""
+    return [
+        _payload(_LINK_HEADER, 0, len(_MULTICAST_MAC)),
+        _compare(_EQUAL, _MULTICAST_MAC),
+        _payload(_LINK_HEADER, len(mac), len(mac)),
+        _compare(_EQUAL, mac),
     ]
 
 

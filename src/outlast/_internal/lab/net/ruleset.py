@@ -15,7 +15,12 @@ When a host is powered on again, its port and queue tables are recreated. The br
 All three kinds identify a host by its MAC address, not by its IP address. A rule therefore also covers any
 virtual IP that the host currently holds.
 
-When Outlast cannot filter on the bridge, each host has these tables in its own namespace instead of the
+If the kernel has no nftables on bridges, two tables do the bridge table's work, also by MAC address:
+
+- The receiving table, at the prerouting hook in each host's namespace, drops packets.
+- The class table, at the ingress hook of the bridge's ports, assigns packets to traffic classes.
+
+When Outlast does not own the bridge, each host has these tables in its own namespace instead of the
 bridge and port tables:
 
 - The host table drops received packets at prerouting, and assigns sent packets to traffic classes at
@@ -27,6 +32,7 @@ bridge and port tables:
 
 from __future__ import annotations
 
+import hashlib
 import ipaddress
 import struct
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -156,12 +162,47 @@ def bridge_table(rules: Sequence[Rule], ports: Mapping[str, int] | None = None) 
             chance = [] if rule.conditions.cuts else nft.by_chance(rule.conditions.loss_percent)
             for matched in table.match(rule, pairs(rule)):
                 table.add(_CHAIN, [*matched, *chance, *nft.drop()])
+    for rule in filter(_is_shaped, rules):
+        for source in rule.sources:
+            table.classify(_CHAIN, rule, source)
+    return table.messages()
+
+
+def receiving_table(rules: Sequence[Rule], address: str) -> list[NetlinkMessage]:
+    """Return the batch with which the host at ``address`` drops the packets that the bridge table would drop."""
+    table = _Table(nft.FAMILY_IPV4, by_mac=True, is_permanent=True)
+    table.chain(_RECEIVED, nft.HOOK_PREROUTING, _BEFORE_ROUTING - 1)
     for rule in rules:
-        if _is_shaped(rule):
-            for source in rule.sources:
-                mark = nft.set_priority((HTB_MAJOR << 16) | _minor(rule, source))
-                for matched in table.match(rule, (pair for pair in pairs(rule) if pair[0] == source)):
-                    table.add(_CHAIN, [*matched, *mark])
+        if not rule.conditions.loss_percent:
+            continue
+        incoming = [pair for pair in pairs(rule) if pair[1] == address]
+        chance = [] if rule.conditions.cuts else nft.by_chance(rule.conditions.loss_percent)
+        for matched in table.match(rule, incoming):
+            table.add(_RECEIVED, [*matched, *chance, *nft.drop()])
+        if _is_plain_cut(rule):
+            for source, _ in incoming:
+                table.add(_RECEIVED, [*nft.multicast_from(hardware_address(source)), *nft.drop()])
+    return table.messages()
+
+
+def require_receiving_table() -> NetlinkMessage:
+    """Return a message that changes nothing, and fails with ENOENT if the host has no receiving table."""
+    return nft.new_chain(nft.FAMILY_IPV4, TABLE, _RECEIVED, nft.HOOK_PREROUTING, _BEFORE_ROUTING - 1)
+
+
+def class_table(rules: Sequence[Rule], ports: Mapping[str, tuple[str, int]]) -> list[NetlinkMessage]:
+    """Return the batch that replaces the class table, which assigns packets to classes as they enter the bridge.
+
+    Args:
+        ports: The name and index of the bridge port of each powered-on host, keyed by the host's address.
+    """
+    table = _Table(nft.FAMILY_NETDEV, f"{TABLE}-classes", by_mac=True)
+    for source, (device, index) in sorted(ports.items()):
+        chain = f"port{index}"  # each boot has a new index, so the batch changes and is sent again
+        table.chain(chain, nft.HOOK_INGRESS, 0, device)
+        for rule in filter(_is_shaped, rules):
+            if source in rule.sources:
+                table.classify(chain, rule, source)
     return table.messages()
 
 
@@ -415,12 +456,15 @@ class _Table:
 
     Attributes:
         by_mac: Whether to identify hosts by MAC address (see ``hardware_address``) instead of by IP address.
+        is_permanent: Whether to replace only the rules, and keep the chains and sets. Removing a chain would drop
+            every packet that a queue in the same namespace is delaying.
     """
 
     family: int
     name: str = TABLE
     by_mac: bool = False
     owned: bool = False
+    is_permanent: bool = False
     _chains: list[NetlinkMessage] = field(default_factory=list)
     _sets: list[NetlinkMessage] = field(default_factory=list)
     _known: dict[tuple[bytes, ...], tuple[str, int]] = field(default_factory=dict)
@@ -428,11 +472,19 @@ class _Table:
 
     def chain(self, name: str, hook: int, priority: int, device: str | None = None) -> None:
         self._chains.append(nft.new_chain(self.family, self.name, name, hook, priority, device))
+        if self.is_permanent:
+            self._chains.append(nft.delete_rules(self.family, self.name, name))
 
     def add(self, chain: str, expressions: Sequence[nft.Expression]) -> None:
         """Append a rule to a chain."""
         sort = nft.is_ipv4() if self.family in (nft.FAMILY_BRIDGE, nft.FAMILY_NETDEV) else []
         self._rules.append(nft.new_rule(self.family, self.name, chain, [*sort, *expressions]))
+
+    def classify(self, chain: str, rule: Rule, source: str) -> None:
+        """Add rules that assign a rule's packets from one source to their class on the bridge's ports."""
+        mark = nft.set_priority((HTB_MAJOR << 16) | _minor(rule, source))
+        for matched in self.match(rule, (pair for pair in pairs(rule) if pair[0] == source)):
+            self.add(chain, [*matched, *mark])
 
     def spare(self, chain: str, open_ports: Collection[int], callers: Sequence[tuple[str, int]]) -> None:
         """Add rules that accept TCP traffic on the local ``open_ports``.
@@ -519,7 +571,9 @@ class _Table:
                 yield [*ends, *transport, *kind]
 
     def messages(self) -> list[NetlinkMessage]:
-        """Return the batch that deletes the old table and, if there are any rules, creates the new one."""
+        """Return the batch that replaces the table. Unless it is permanent, a table without rules is removed."""
+        if self.is_permanent:
+            return [nft.new_table(self.family, self.name), *self._chains, *self._sets, *self._rules]
         away = [nft.new_table(self.family, self.name), nft.delete_table(self.family, self.name)]
         if not self._rules:
             return away
@@ -531,8 +585,11 @@ class _Table:
         key = tuple(elements)
         if key not in self._known:
             place = len(self._known) + 1
-            self._known[key] = (f"set{place}", place)
-            self._sets += nft.new_set(self.family, self.name, f"set{place}", key, place)
+            name = f"set{place}"
+            if self.is_permanent:  # earlier sets remain, so a name must always mean the same elements
+                name = "set" + hashlib.sha256(repr(key).encode()).hexdigest()[:16]
+            self._known[key] = (name, place)
+            self._sets += nft.new_set(self.family, self.name, name, key, place)
         return self._known[key]
 
 

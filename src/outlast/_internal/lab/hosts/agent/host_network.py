@@ -88,12 +88,12 @@ class OwnNet:
         real server had disappeared.
 
         Clients outside the lab connect over loopback to Docker's proxy. Those loopback connections would never time
-        out, so this method resets the connections that come from outside.
+        out, so this method resets the connections that come from outside, if the kernel can.
         """
         if not plugged:
             outside = _gateway()
             for connection in sockets.established():
-                if connection.peer == outside:
+                if connection.peer == outside and self._support.can_reset:
                     sockets.destroy(connection)
         self._netlink.batch(cable_table(plugged=plugged))
         self._route.answer_neighbours(_index(), answers=plugged)

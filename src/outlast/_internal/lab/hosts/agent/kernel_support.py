@@ -23,13 +23,15 @@ _TABLE: Final = "outlast-trial"
 _CHAIN: Final = "trial"
 _TRIAL_QUEUE: Final = 0xFFFF
 _TRIAL_HANDLE: Final = 0x10000
+_AT_BRIDGE: Final = (nft.FAMILY_BRIDGE, nft.HOOK_FORWARD)
+_IN_HOST: Final = (nft.FAMILY_IPV4, nft.HOOK_PREROUTING)
 
 
 class KernelSupport:
     """Tests kernel features on first use, and caches the results.
 
     Args:
-        on_bridge: Whether rules are enforced on a bridge that Outlast owns, instead of inside each host.
+        on_bridge: Whether the hosts are connected by a bridge that Outlast owns.
     """
 
     def __init__(self, route: RtNetlink, *, on_bridge: bool = True) -> None:
@@ -39,6 +41,18 @@ class KernelSupport:
     def to_document(self) -> messages.Message:
         """Return, for each kernel feature, the reason why it is unavailable, or None if it is available."""
         return dict(self._missing)
+
+    @cached_property
+    def filters_on_bridge(self) -> bool:
+        """Whether packets are dropped at the bridge. If not, the receiving host drops them."""
+        if not self._on_bridge:
+            return False
+        return _reason("nftables on bridges", lambda: _try(*_AT_BRIDGE, nft.drop())) is None
+
+    @property
+    def can_reset(self) -> bool:
+        """Whether the kernel can reset a connection."""
+        return self._reset is None
 
     @property
     def native_queue(self) -> bool:
@@ -58,9 +72,8 @@ class KernelSupport:
         """Describe the kernel mechanisms that enforce a rule. The rule must come from ``assign``."""
         conditions = rule.conditions
         means = []
-        cut_at, shaped_at = "at the bridge", "on the bridge's ports"
-        if not self._on_bridge:
-            cut_at, shaped_at = "in the receiving host", "on the sending host's device"
+        cut_at = "at the bridge" if self.filters_on_bridge else "in the receiving host"
+        shaped_at = "on the bridge's ports" if self._on_bridge else "on the sending host's device"
         if conditions.cuts:
             means.append(f"nftables drop {cut_at}")
         elif conditions.loss_percent:
@@ -78,23 +91,25 @@ class KernelSupport:
 
     @cached_property
     def _missing(self) -> dict[str, str | None]:
-        place, name = (nft.FAMILY_IPV4, nft.HOOK_PREROUTING), "nftables"
-        if self._on_bridge:
-            place, name = (nft.FAMILY_BRIDGE, nft.HOOK_FORWARD), "nftables on bridges"
+        place = _AT_BRIDGE if self.filters_on_bridge else _IN_HOST
         return {
-            KernelPart.DROP: _reason(name, lambda: _try(*place, nft.drop())),
+            KernelPart.DROP: _reason("nftables (CONFIG_NF_TABLES_IPV4)", lambda: _try(*place, nft.drop())),
             KernelPart.LOSS: _reason(
-                "nftables numgen", lambda: _try(*place, [*nft.by_chance(1), *nft.drop()])
+                "nftables numgen (CONFIG_NFT_NUMGEN)", lambda: _try(*place, [*nft.by_chance(1), *nft.drop()])
             ),
             KernelPart.DUPLICATE: _reason(
-                "nftables dup on egress",
+                "nftables dup on egress (CONFIG_NFT_DUP_NETDEV)",
                 lambda: _try(nft.FAMILY_NETDEV, nft.HOOK_EGRESS, nft.duplicate(LOOPBACK), "lo"),
             ),
             KernelPart.QUEUE: self._queue_missing(),
             KernelPart.NETEM: self._netem,
-            KernelPart.RATE: _reason("the htb qdisc", self._try_htb),
-            KernelPart.RESET: _reason("resetting connections", _try_destroy),
+            KernelPart.RATE: _reason("the htb qdisc (CONFIG_NET_SCH_HTB)", self._try_htb) or self._classes,
+            KernelPart.RESET: self._reset,
         }
+
+    @cached_property
+    def _reset(self) -> str | None:
+        return _reason("resetting connections (CONFIG_INET_DIAG_DESTROY)", _try_destroy)
 
     @cached_property
     def _native_queue(self) -> str | None:
@@ -102,7 +117,17 @@ class KernelSupport:
 
     @cached_property
     def _netem(self) -> str | None:
-        return _reason("netem", self._try_netem)
+        return _reason("netem", self._try_netem) or self._classes
+
+    @cached_property
+    def _classes(self) -> str | None:
+        """The reason why packets cannot be assigned to traffic classes, or None."""
+        if self.filters_on_bridge or not self._on_bridge:
+            return None
+        return _reason(
+            "nftables on devices (CONFIG_NF_TABLES_NETDEV)",
+            lambda: _try(nft.FAMILY_NETDEV, nft.HOOK_INGRESS, nft.set_priority(_TRIAL_HANDLE), "lo"),
+        )
 
     def _try_netem(self) -> None:
         self._route.add_htb(LOOPBACK, _TRIAL_HANDLE)
@@ -115,7 +140,7 @@ class KernelSupport:
         def bind() -> None:
             Queue(_TRIAL_QUEUE, whole=True).netlink.close()
 
-        missing = _reason("NFQUEUE", bind)
+        missing = _reason("NFQUEUE (CONFIG_NETFILTER_NETLINK_QUEUE)", bind)
         if missing or self.native_queue:
             return missing
         return _reason("nftables queue or the NFQUEUE target", lambda: _try_queue(native=False))
@@ -126,7 +151,7 @@ class KernelSupport:
 
 
 def _try_queue(*, native: bool) -> None:
-    _try(nft.FAMILY_IPV4, nft.HOOK_PREROUTING, nft.queue(_TRIAL_QUEUE, native=native))
+    _try(*_IN_HOST, nft.queue(_TRIAL_QUEUE, native=native))
 
 
 def _try_destroy() -> None:

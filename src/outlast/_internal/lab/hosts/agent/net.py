@@ -23,6 +23,7 @@ from outlast._internal.lab.net.base import (
     Measurement,
     Rule,
     RulePlan,
+    unsupported_reason,
 )
 
 _GRACE_S: Final = 10.0
@@ -41,17 +42,7 @@ class AgentNet:
 
         The first call blocks for a few milliseconds.
         """
-        missing = self._missing()
-        by_netem = conditions.suits_netem and not missing[KernelPart.NETEM]
-        needed = {
-            KernelPart.DROP: conditions.cuts,
-            KernelPart.LOSS: 0 < conditions.loss_percent < 100,
-            KernelPart.QUEUE: (conditions.holds and not by_netem) or conditions.corrupt_percent > 0,
-            KernelPart.DUPLICATE: conditions.duplicate_percent > 0,
-            KernelPart.RATE: conditions.rate_kbit > 0,
-        }
-        why = [missing[name] for name, wanted in needed.items() if wanted and missing[name]]
-        return str(why[0]) if why else None
+        return unsupported_reason(conditions, self.mechanisms())
 
     def unavailable_reset(self) -> str | None:
         """Return the reason why this kernel or user cannot reset connections, or None if it can."""
@@ -98,7 +89,8 @@ class AgentNet:
         reply = await self._ask({"op": "net_heal", "ids": None if ids is None else list(ids)})
         if died := _numbers(reply["died"]):
             raise HostError(
-                f"{self._folder.name}: the process that delays packets for rules {list(died)} exited early",
+                f"{self._folder.name}: the process that delays packets for rules {list(died)} exited early, "
+                "or a host flushed its nftables rules",
                 hint="the rules have been removed, but the fault was not active for its full duration",
             )
         return _numbers(reply["ids"])

@@ -36,7 +36,7 @@ class RuleTable(ABC):
 
     @abstractmethod
     def _died(self) -> set[int]:
-        """Return the ids of active rules that are no longer enforced because their worker process has exited."""
+        """Return the ids of active rules that lost their worker process or their table."""
 
     @abstractmethod
     def _probed(self, addresses: Collection[str]) -> Sequence[ProbedHost]:

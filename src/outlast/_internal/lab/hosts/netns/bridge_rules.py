@@ -18,10 +18,18 @@ from outlast._internal.lab.hosts.agent.probing import ProbedHost
 from outlast._internal.lab.hosts.agent.queues import Queues, jobs
 from outlast._internal.lab.hosts.agent.rule_table import RuleTable
 from outlast._internal.lab.hosts.agent.wired_host import SEGMENTS_MAX, WiredHost
+from outlast._internal.lab.hosts.netns.host_filters import HostFilters
 from outlast._internal.lab.net.base import Rule
 from outlast._internal.lab.net.netlink import Netlink, NetlinkMessage
 from outlast._internal.lab.net.rtnetlink import RtNetlink
-from outlast._internal.lab.net.ruleset import bridge_table, counts_packets, pairs, port_table, traffic_classes
+from outlast._internal.lab.net.ruleset import (
+    bridge_table,
+    class_table,
+    counts_packets,
+    pairs,
+    port_table,
+    traffic_classes,
+)
 
 _ATTEMPTS: Final = 3
 _BRIDGE: Final = "the bridge"
@@ -40,6 +48,7 @@ class BridgeRules(RuleTable):
         self._hosts: dict[str, WiredHost] = {}
         self._bandwidth = Bandwidth(route)
         self._queues = Queues(by_mac=True)
+        self._filters = HostFilters()
         self._sent: dict[str, list[NetlinkMessage]] = {}  # the last batch sent for each of the lab's tables
         self._netlink: Netlink | None = None
         self._unbundled: set[WiredHost] = set()
@@ -84,7 +93,11 @@ class BridgeRules(RuleTable):
         wanted = [job for host in on for job in jobs(rules, host)]
         if wanted:
             self._queues.start(wanted, native=self._support.native_queue)
-        self._replace_table(_BRIDGE, bridge_table(rules, indexes))
+        if self._support.filters_on_bridge:
+            self._replace_table(_BRIDGE, bridge_table(rules, indexes))
+        else:
+            self._replace_table(_BRIDGE, class_table(rules, ports))
+            self._filters.update(rules, on)
         self._queues.stop_all_but(wanted)
 
     def _replace_table(self, place: str, batch: list[NetlinkMessage]) -> None:
@@ -114,7 +127,7 @@ class BridgeRules(RuleTable):
         (self._unbundled.add if single else self._unbundled.discard)(host)
 
     def _died(self) -> set[int]:
-        return {job.rule.id for job in self._queues.dead()}
+        return {job.rule.id for job in self._queues.dead()} | self._filters.interrupted()
 
     def _probed(self, addresses: Collection[str]) -> list[ProbedHost]:
         return [host for host in self._hosts.values() if host.address in addresses and host.is_on]

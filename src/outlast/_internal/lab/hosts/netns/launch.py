@@ -70,7 +70,7 @@ def _launch(folder: Path, parent: int) -> int:
     # of a mount would prevent that mount from becoming read-only.
     log = os.open(folder / "init.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
     try:
-        _leave_machine(uid, gid)
+        leave_machine(uid, gid)
     except OSError as error:
         print(f"refused: {error.strerror}", flush=True)
         return 1
@@ -97,7 +97,7 @@ def _launch(folder: Path, parent: int) -> int:
     return 0 if said == "ready" else 1
 
 
-def _leave_machine(uid: int, gid: int) -> None:
+def leave_machine(uid: int, gid: int) -> None:
     """Enter new namespaces. If that needs privileges that this process lacks, become root in a new user namespace."""
     if uid == 0:
         try:

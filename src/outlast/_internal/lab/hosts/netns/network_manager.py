@@ -79,9 +79,11 @@ class Wires:
         with self._inside(pid), RtNetlink() as there:
             there.switch(LOOPBACK, up=True)
             far = _index(PORT)
-            there.add_address(far, interface)
             there.switch(far, up=True)
         self._rules.attached(host, str(interface.ip), pid, near, far)
+        # The address comes last, so that the host answers no packet before the active rules apply.
+        with self._inside(pid), RtNetlink() as there:
+            there.add_address(far, interface)
         return {"mac": mac}
 
     def link(self, host: str, up: bool) -> messages.Message:
