@@ -2,6 +2,7 @@
 #
 #   docker compose run --rm -v "${PWD}/prod:/project" outlast assess . --rto 45s
 #   docker compose up pgaf    # or soak, patroni or balancers; one at a time
+#   docker compose up pgaf grafana
 name: outlast
 
 x-outlast: &outlast
@@ -27,6 +28,12 @@ x-lab: &lab
   environment:
     OUTLAST_CONTAINER_PORTS: 25500-25519 # for whatever has no fixed port, such as an added node
 
+x-monitored-lab: &monitored-lab
+  <<: *lab
+  networks:
+    default:
+      aliases: [lab] # where Grafana finds Prometheus
+
 x-other-ports: &other-ports 127.0.0.1:25500-25519:25500-25519
 
 services:
@@ -35,7 +42,7 @@ services:
     <<: *outlast
 
   pgaf:
-    <<: *lab
+    <<: *monitored-lab
     command: up pg_auto_failover --env-file examples/.env.test
     ports:
       - 127.0.0.1:5431-5434:5431-5434 # the monitor and the nodes
@@ -45,7 +52,7 @@ services:
       - *other-ports
 
   soak:
-    <<: *lab
+    <<: *monitored-lab
     command: soak --with monitoring
     ports:
       - 127.0.0.1:5432-5434:5432-5434 # the primary and the standbys
@@ -75,3 +82,27 @@ services:
       - 127.0.0.1:18080:18080 # REST API
       - 127.0.0.1:15432-15434:15432-15434 # the nodes
       - *other-ports
+
+  # Grafana for pgaf or soak. It has no accounts, so anyone on this machine can view it and nobody can change it.
+  grafana:
+    image: grafana/grafana:11.2.0
+    profiles: [grafana]
+    ports: ["127.0.0.1:3001:3000"]
+    cap_drop: [ALL]
+    security_opt: [no-new-privileges=true]
+    tmpfs: ["/var/lib/grafana:mode=1777"] # each start loads everything from the files below
+    volumes:
+      - ./src/outlast/_internal/monitoring/dashboards:/etc/grafana/dashboards/common:ro
+      - ./src/outlast/_internal/systems/pg_auto_failover/dashboards:/etc/grafana/dashboards/pgaf:ro
+      - ./src/outlast/_internal/systems/pgpool/dashboards:/etc/grafana/dashboards/pgpool:ro
+      - ./src/outlast/_internal/systems/raftlog/dashboards:/etc/grafana/dashboards/raftlog:ro
+      - ./tools/container/grafana/dashboards.yaml:/etc/grafana/provisioning/dashboards/outlast.yaml:ro
+      - ./tools/container/grafana/datasources.yaml:/etc/grafana/provisioning/datasources/outlast.yaml:ro
+    environment:
+      GF_SECURITY_DISABLE_INITIAL_ADMIN_CREATION: "true"
+      GF_AUTH_BASIC_ENABLED: "false"
+      GF_AUTH_DISABLE_LOGIN_FORM: "true"
+      GF_AUTH_ANONYMOUS_ENABLED: "true"
+      GF_AUTH_ANONYMOUS_ORG_ROLE: Viewer
+      GF_ANALYTICS_REPORTING_ENABLED: "false"
+      GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /etc/grafana/dashboards/common/cluster.json

@@ -93,6 +93,14 @@ def test_prometheus_has_every_standbys_lag_and_status_lists_the_monitoring_servi
     assert "appuser" not in get(ports["prometheus"], "/api/v1/status/config")
 
 
+@needs("prometheus-postgres-exporter")
+@pytest.mark.parametrize(
+    "metric", ["pg_stat_database_xact_commit", "pg_settings_max_connections", "pg_database_size_bytes"]
+)
+def test_every_node_has_the_standard_metrics_of_postgres_exporter(ports: dict[str, int], metric: str) -> None:
+    until(lambda: len(ask(ports["prometheus"], f"count by (node) ({metric})")) == 3, metric, 40)
+
+
 @pytest.mark.slow
 def test_a_hung_node_is_reported_down_and_does_not_slow_the_scrape(ports: dict[str, int]) -> None:
     hung = outlast("inject", "process_pause", "--on", "pg-node-3", "--set", "process=postgres", "--json")

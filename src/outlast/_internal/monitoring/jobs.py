@@ -13,7 +13,7 @@ from outlast._internal.monitoring.prometheus import SLOW_SCRAPE_S, ScrapeJob
 from outlast._internal.monitoring.system_monitoring import monitoring_of
 from outlast._internal.postgres.routes.haproxy import STATS_PORT, has_metrics
 
-_POSTGRES_METRICS: Final = "(outlast|holdfast)_pg_.*|pg_up|pg_exporter_last_scrape_.*"
+_POSTGRES_METRICS: Final = "(outlast|holdfast)_pg_.*|pg_.*|postgres_exporter_.*|process_.*"
 _HAPROXY_METRICS: Final = "haproxy_(server|backend)_.*"
 
 

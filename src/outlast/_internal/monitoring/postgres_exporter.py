@@ -1,4 +1,4 @@
-"""Runs Debian's prometheus-postgres-exporter once for each node, with only Outlast's custom queries.
+"""Runs Debian's prometheus-postgres-exporter once for each node, with its default collectors and Outlast's queries.
 
 The processes run on the same lab host as Outlast's own exporter, not on the nodes, so that a fault on a node does
 not take them down. The built-in alerts do not use their metrics, so infrequent scrapes of these processes do not
@@ -9,8 +9,7 @@ Source: postgres_exporter's README, "Adding new metrics via a config file".
 
 from __future__ import annotations
 
-import re
-from functools import cache, partial
+from functools import partial
 from importlib.resources import files
 from typing import Final
 
@@ -19,7 +18,7 @@ from outlast._internal.base.files import last_lines
 from outlast._internal.base.former_name import is_former_command
 from outlast._internal.lab.hosts.base import Host, Lab, Program
 from outlast._internal.lab.interfaces import http
-from outlast._internal.lab.interfaces.programs import program, self_description
+from outlast._internal.lab.interfaces.programs import program
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.monitoring.exporter.config import ExporterConfig
 from outlast._internal.monitoring.prometheus import GO_ENV
@@ -55,9 +54,6 @@ async def start_all(host: Host, told: ExporterConfig, running: set[str]) -> None
                         program(PROGRAM, host.image),
                         f"--extend.query-path={path}",
                         f"--web.listen-address={host.address}:{FIRST_PORT + number}",
-                        "--disable-default-metrics",
-                        "--disable-settings-metrics",
-                        *_without_collectors(host.image),
                         "--log.level=error",
                     ],
                     _log(node.name),
@@ -90,17 +86,6 @@ async def _probe(lab: Lab, at: tuple[str, int]) -> str:
     except OSError as error:
         return f"it is unreachable ({error})"
     return "" if answer.status == 200 else f"HTTP status {answer.status}"
-
-
-@cache
-def _without_collectors(image: str | None) -> tuple[str, ...]:
-    """Return the flags that disable every built-in collector.
-
-    The collector names are read from ``--help``, because they change between releases.
-    """
-    usage = self_description(program(PROGRAM, image), "--help", image)
-    names = re.findall(r"^\s*--(?:\[no-\])?collector\.(\w+)\s", usage, re.MULTILINE)
-    return tuple(f"--no-collector.{name}" for name in names)
 
 
 def _log(node: str) -> str:
