@@ -28,10 +28,12 @@ RUN python3 -m venv /opt/outlast \
  && mkdir -p src/outlast && echo '__version__ = "0"' > src/outlast/__init__.py && touch README.md \
  && pip install --constraint constraints.txt '.[all]' pytest
 COPY . .
+# Docker Desktop runs Outlast as root, and ssh reads the home directory from /etc/passwd. So both users have one home.
 RUN pip install --no-deps . \
  && install tools/container/as-owner tools/container/entrypoint /usr/local/bin \
  && for name in outlast pgbalancer-cluster raftlog pytest; do ln -s as-owner /usr/local/bin/$name; done \
  && useradd --uid 1000 --shell /bin/bash outlast \
+ && sed -i '/^root:/s|:/root:|:/home/outlast:|' /etc/passwd \
  && install -d -m 1777 /home/outlast /home/outlast/.cache \
  && install -d -o outlast -g outlast /project
 

@@ -123,6 +123,8 @@ def test_the_pg_auto_failover_lab_is_on_the_loopback_and_starts_again_after_a_ki
         assert b"Outlast dashboards" in urlopen("http://127.0.0.1:3000", timeout=30).read()
         assert b"pg_auto_failover_node_state" in urlopen("http://127.0.0.1:9187/metrics", timeout=30).read()
         assert set(re.findall(r"-> (.*):", succeed(clone, "docker port outlast-pgaf-1"))) == {"127.0.0.1"}
+        as_grafana = "/usr/bin/curl --fail --max-time 30 http://lab:9090/api/v1/query?query=up"
+        assert "success" in succeed(clone, f"docker compose run --rm outlast {as_grafana}")
         succeed(clone, "docker compose kill pgaf")
         succeed(clone, "docker compose up --detach pgaf")
         wait_for_lab(clone, "pgaf", starts=2)
@@ -172,7 +174,7 @@ def test_an_application_is_added_as_the_manual_shows(clone):
     for file in examples(INSTALL):
         if isinstance(file, ExampleFile):
             (project / file.name).write_text(file.text)
-    (project / "requirements.txt").write_text("psycopg\n")
+    (project / "requirements.txt").write_text("psycopg\npydantic==1.10.22\n")  # too old for Outlast
     (project / "build.yaml").write_text(HOST_NETWORK_BUILD)
     compose = "docker compose -f compose.outlast.yaml -f build.yaml"
     try:
@@ -181,6 +183,12 @@ def test_an_application_is_added_as_the_manual_shows(clone):
     finally:
         succeed(project, f"{compose} down")
     assert done.json["selected_verdict"] == "pass", done.err
+
+
+def test_ssh_reads_the_mounted_files_when_the_container_runs_as_root(clone, tmp_path):
+    (tmp_path / "config").write_text("Host db1\n  HostName db1.example\n")
+    mounts = f"-v {tmp_path}:/project -v {tmp_path}:/home/outlast/.ssh:ro"
+    assert "db1.example" in succeed(clone, f"docker compose run --rm {mounts} outlast /usr/bin/ssh -G db1")
 
 
 def test_a_read_only_directory_is_refused_at_once(clone, tmp_path):

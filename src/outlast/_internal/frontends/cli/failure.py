@@ -83,6 +83,16 @@ def failure_of(error: BaseException) -> tuple[CommandFailure, int]:
     if isinstance(error, OSError) and error.errno in REFUSED and error.filename is not None:
         message = f"{str(error.filename)[:200]}: {error.strerror}"
         return CommandFailure("refused", message, hint="check the path and its permissions"), USAGE
+    return _unexpected(error)
+
+
+def _unexpected(error: BaseException) -> tuple[CommandFailure, int]:
+    """Describe a crash. It is a bug in Outlast, unless a library is too old."""
+    from outlast._internal.frontends.cli.outdated_libraries import outdated_libraries  # slow to import
+
+    if outdated := outdated_libraries():
+        hint = "install Outlast and your application in separate virtual environments, and check PYTHONPATH"
+        return CommandFailure("unavailable", "; ".join(outdated), hint=hint), USAGE
     place = traceback.extract_tb(error.__traceback__)[-1]
     message = f"internal error in Outlast: {type(error).__name__}: {error} ({place.filename}:{place.lineno})"
     return CommandFailure(
