@@ -15,6 +15,7 @@ from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
 from outlast._internal.lab.hosts.base import Host, Lab, Program
 from outlast._internal.lab.interfaces.base import ClusterView, NodeView, OutageModel, Role
 from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.lab.interfaces.patience import probing
 from outlast._internal.lab.interfaces.probes import leadership_trouble
 from outlast._internal.postgres.section import POSTGRESQL
 from outlast._internal.postgres.servers import server
@@ -92,8 +93,9 @@ class PgAutoFailoverServers(OperableServers):
     async def rows(self) -> tuple[MonitorRow, ...] | None:
         """Return the monitor's record of each node, or None if the monitor is unreachable."""
         try:
-            async with asyncio.timeout(2.5):
-                return await self.monitor.rows()
+            with probing(self.monitor.name, 2.0) as timeout_s:
+                async with asyncio.timeout(timeout_s + 0.5):
+                    return await self.monitor.rows(timeout_s)
         except (psycopg.Error, OSError, TimeoutError):
             return None
 

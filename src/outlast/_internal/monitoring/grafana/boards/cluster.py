@@ -111,9 +111,9 @@ BOARD: Final = Dashboard(
             "Load",
             side_by_side(
                 one(
-                    "Transactions",
-                    "Commits per second on each node.",
-                    "rate(outlast_node_commits_total[10s])",
+                    "Write transactions",
+                    "Transactions per second that wrote. Probes and other reads are left out.",
+                    "rate(outlast_node_write_transactions_total[10s])",
                     unit="ops",
                 ),
                 one(

@@ -67,9 +67,9 @@ BOARD: Final = Dashboard(
                     unit="ops",
                 ),
                 one(
-                    "Commits",
-                    "Transactions committed per second.",
-                    "rate(outlast_node_commits_total[10s])",
+                    "Write transactions",
+                    "Transactions per second that wrote. Probes and other reads are left out.",
+                    "rate(outlast_node_write_transactions_total[10s])",
                     unit="ops",
                 ),
             ),
