@@ -77,12 +77,13 @@ async def expect_hook_keeps_a_later_priority(cluster):
     container = SimpleNamespace(environment={}, programs={"pg_autoctl": SimpleNamespace(argv=["pg_autoctl"])})
     _edits, hook = AutoctlChange(container, node, {}, {"node.candidate_priority": "70"}).in_project(None)
     argv = [word.replace("$$", "$") for word in hook["command"]]
-    options = ("node", "candidate-priority", "--pgdata", f"/{DATA}")
+    autoctl = ("env", "PG_AUTOCTL_MONITOR=postgres://autoctl_node@mon/pg_auto_failover", "pg_autoctl")
+    options = ("node", "candidate-priority", "--formation", "default", "--name", "node_3")
     await run(cluster, "db3", *argv)
-    assert await run(cluster, "db3", "pg_autoctl", "get", *options) == "70"
-    await run(cluster, "db3", "pg_autoctl", "set", *options, "30")
+    assert await run(cluster, "db3", *autoctl, "get", *options) == "70"
+    await run(cluster, "db3", *autoctl, "set", *options, "30")
     await run(cluster, "db3", *argv)
-    assert await run(cluster, "db3", "pg_autoctl", "get", *options) == "30"
+    assert await run(cluster, "db3", *autoctl, "get", *options) == "30"
 
 
 @needs("ip", "pg_autoctl")

@@ -75,7 +75,7 @@ async def check_dump_is_kept(host: Host) -> None:
     dump = f"{data}/../backup/node_{number}/nightly.dump"
     await shell(host, f"touch {dump}")
     for command in (
-        "inject process_kill --lab=sales --on=b1 --for=1s --set=process=manager",
+        "inject process_pause --lab=sales --on=b1 --for=1s --set=process=manager",
         "switchover --lab=sales",
         "drill switchover --lab=sales",
         "drill switchover --lab=sales --dry-run",

@@ -120,7 +120,7 @@ class AutoctlChange:
         state = f"{self._program} show state --local --json"
         commands = [
             f"applied=$({self._program} show file --state).applied",
-            f'id=$({state} | grep node_id | grep -o " [1-9][0-9]*" | tr -d " " | grep .)',
+            f'id=$({state} | grep -m1 node_id | grep -o "[1-9][0-9]*")',
         ]
         for key in keys:
             scope, _, name = key.partition(".")
@@ -133,14 +133,16 @@ class AutoctlChange:
 
     def _set_command(self, scope: str, name: str, value: str) -> str:
         """Return the command that changes a setting of the node or its formation."""
-        options = shlex.join(["--pgdata", self.node.pgdata, "--formation", self.node.formation])
+        options = shlex.join(["--formation", self.node.formation])
         if scope == "node" and self.node.name.startswith("node_"):  # it may be unnamed; see AutoctlNode.name
             get = f"{self._program} config get"
             chosen = f'basename "$({get} replication.backup_directory)"'
             options += f' --name "$({get} pg_autoctl.name | grep . || {chosen})"'
-        elif scope == "node":  # with PG_AUTOCTL_MONITOR, pg_autoctl ignores --pgdata
+        elif scope == "node":
             options += f" --name {shlex.quote(self.node.name)}"
-        return f"{self._program} set {scope} {name.replace('_', '-')} {options} {value}"
+        # If pg_autoctl 2.0 finds the monitor through its data directory, it can reject a valid number.
+        monitor = f"PG_AUTOCTL_MONITOR=${{PG_AUTOCTL_MONITOR:-$({self._program} config get {_MONITOR_URI})}}"
+        return f"{monitor} {self._program} set {scope} {name.replace('_', '-')} {options} {value}"
 
     def _file_commands(self, keys: Sequence[str]) -> list[str]:
         """Return the commands that edit pg_autoctl.cfg and pg_hba.conf.
