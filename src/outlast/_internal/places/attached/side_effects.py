@@ -77,10 +77,12 @@ async def refuse_side_effects(cluster: AttachedServers, *, emits_messages: bool 
     attached = cluster.attached
     effects = await find_side_effects(cluster, emits_messages=emits_messages)
     if refused := _refused(effects, attached):
-        raise UnavailableError(
+        refusal = UnavailableError(
             f"cannot run a workload in the database {attached.database} of {attached.name}: {_describe(refused)}",
             hint=_way_around(refused, attached),
         )
+        refusal.is_skippable = False  # a suite must not skip every drill, and pass
+        raise refusal
 
 
 async def examine_side_effects(cluster: AttachedServers) -> Diagnosis:
