@@ -21,7 +21,7 @@ READ_PORT: Final = 5001
 CONNECT_TIMEOUT_S: Final = 5.0
 
 
-class Listener:
+class RoleListener:
     """Forwards connections to one server, which has the first of ``roles`` that any server has.
 
     A server keeps its sessions until another one replaces it. A late health check therefore disconnects no client.
@@ -73,7 +73,7 @@ class Listener:
 async def serve(address: str, config: HealthConfig) -> None:
     """Forward connections until cancelled."""
     checks = {node: NodeHealth(node, config) for node in config.nodes}
-    listeners = {READ_PORT: Listener(["standby", "primary"]), WRITE_PORT: Listener(["primary"])}
+    listeners = {READ_PORT: RoleListener(["standby", "primary"]), WRITE_PORT: RoleListener(["primary"])}
     async with asyncio.TaskGroup() as watches:
         for check in checks.values():
             watches.create_task(check.watch())
