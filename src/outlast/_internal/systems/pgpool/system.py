@@ -165,7 +165,7 @@ class PgpoolSystem(PostgresSystem[ReplicationCluster]):
         for host in cluster.balancers.hosts:
             await host.power_on()
         await asyncio.gather(
-            *(cluster.start_node(balancer.name) for balancer in balancers),
+            _start_balancers(cluster),
             *(cluster.start_agent(node.name) for node in spec.nodes),
             _set_up_recovery(cluster),
         )
@@ -217,6 +217,16 @@ def _illegal_lease(spec: ClusterSpec) -> str | None:
     if int(given) and "failover_command" in PGPOOL.of(spec):
         return f"pgpool.{settings.LEASE} works only with Outlast's failover command; remove pgpool.failover_command"
     return None
+
+
+async def _start_balancers(cluster: PgpoolCluster) -> None:
+    """Start the watchdog's leader, and then the other instances.
+
+    An instance that joins before the leader has found the primary can be left without one.
+    """
+    leader, *others = cluster.balancers.names
+    await cluster.start_node(leader)
+    await asyncio.gather(*map(cluster.start_node, others))
 
 
 async def _set_up_recovery(cluster: PgpoolCluster) -> None:

@@ -28,9 +28,10 @@ _PCP_S: Final = 20.0
 _POLL_S: Final = 0.5
 _CHECK_PERIOD_S: Final = 10
 _PCP_FILE: Final = "/etc/pgpool2/pcp.conf"
-_PCP_PORT: Final = 9898
+PCP_PORT: Final = 9898
 _DOWN: Final = "3"
 """The status of a detached server in the output of pcp_node_info."""
+_ROLES: Final = ("primary", "standby")
 
 
 class LabRunbook:
@@ -47,7 +48,7 @@ class LabRunbook:
             steps.append(f"copied the data of {primary}")
 
     def preferred_to(self, node: str) -> Sequence[str]:
-        order = list(self._numbers(self._pools[0])) if self._pools else []
+        order = list(self.numbers(self._pools[0])) if self._pools else []
         return order[: order.index(node)] if node in order else ()
 
     async def detached(self, nodes: Collection[str]) -> Sequence[str]:
@@ -67,6 +68,13 @@ class LabRunbook:
             down = await self._detached_from(pool, nodes)
             changed = [node for node in nodes if (node in down) == on]
             await self._pcp(pool, "pcp_attach_node" if on else "pcp_detach_node", changed)
+
+    async def role_of(self, pool: HostService, node: str) -> str:
+        """Return the role that an instance believes a node to have, or "" if it names none. Raises ClusterError."""
+        lines = await self._pcp(pool, "pcp_node_info", [node])
+        # The line starts with the host's name. From Pgpool-II 4.3, the server's actual role follows the believed one.
+        fields = lines.get(node, "").split()[1:]
+        return next((field for field in fields if field in _ROLES), "")
 
     async def _outwait_failback(self, pool: HostService, nodes: Collection[str]) -> None:
         """Wait until an instance knows that the nodes have stopped streaming.
@@ -88,7 +96,7 @@ class LabRunbook:
     def _powered_pools(self) -> list[HostService]:
         return [pool for pool in self._pools if self._control.lab.hosts[pool.host.name].is_on]
 
-    def _numbers(self, pool: HostService) -> dict[str, int]:
+    def numbers(self, pool: HostService) -> dict[str, int]:
         """Return the number under which an instance knows each node, in ascending order."""
         hosts = {str(own.ip): host.name for host in self._stack.hosts for own in host.addresses}
         numbers = {}
@@ -103,11 +111,11 @@ class LabRunbook:
 
     async def _pcp(self, pool: HostService, command: str, nodes: Collection[str]) -> dict[str, str]:
         """Run a PCP command for each node that the instance knows, and return the line that it prints for each."""
-        numbers = {node: number for node, number in self._numbers(pool).items() if node in nodes}
+        numbers = {node: number for node, number in self.numbers(pool).items() if node in nodes}
         if not numbers:
             return {}
         instance = PgpoolInstance.as_run(pool)
-        port = instance["pcp_port"].number(_PCP_PORT)
+        port = instance["pcp_port"].number(PCP_PORT)
         argv = [command, "-w", "-U", self._user, "-p", str(port)]
         entry = f"{self._user}:{hashlib.md5(self._password.encode(), usedforsecurity=False).hexdigest()}"
         lines = ["export PCPPASSFILE=/tmp/outlast.pcppass", "umask 077", "mkdir -p /etc/pgpool2"]

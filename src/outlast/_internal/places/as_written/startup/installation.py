@@ -7,6 +7,7 @@ import math
 import re
 import time
 from collections.abc import Awaitable, Coroutine, Iterable
+from functools import partial
 from typing import Any, Final
 
 import psycopg
@@ -42,6 +43,7 @@ from outlast._internal.places.as_written.startup.file_checks import objection
 from outlast._internal.places.as_written.startup.initdb_copy import sharing_initdb
 from outlast._internal.places.as_written.startup.named_objects import add_named_databases
 from outlast._internal.places.as_written.startup.observed_roles import add_observed_roles
+from outlast._internal.places.as_written.startup.pgpool_start import PgpoolStart
 from outlast._internal.places.as_written.startup.start_logs import StartLogs, file_of
 from outlast._internal.postgres.builds.install import PostgresInstall
 from outlast._internal.postgres.servers.scram import verifier
@@ -248,31 +250,22 @@ class Installation:
         await hosts.run_on(self._lab.hosts[host.name], "outlast-install", *waiting, timeout_s=STEP_S)
 
     async def _start_pgpool(self) -> None:
-        """Start the Pgpool-II instances one at a time, as the manual advises, and wait for their life check.
-
-        Pgpool-II's watchdog relies on the life check to notice a failed instance.
-        """
-        for pgpool in (services := running(self._stack, "pgpool")):
-            await self._start(pgpool.host)
-            await asyncio.sleep(len(services) > 1)
-        instances = [PgpoolInstance.as_run(service) for service in services]
-        watchdogs = [
-            service
-            for service, instance in zip(services, instances, strict=True)
-            if instance.is_on("use_watchdog")
-        ]
-        if watchdogs and instances[0].value("wd_lifecheck_method") != "external":
-
-            async def unwatched() -> str:
-                return ", ".join(
-                    service.host.name
-                    for service in watchdogs
-                    if "lifecheck started" not in self._logs.text(service.host, "pgpool")
-                )
-
+        """Start the Pgpool-II instances one at a time, and wait until they could handle a failure."""
+        start = PgpoolStart(self._cluster, self._stack, self._progress)
+        if not start.pools:
+            return
+        for pool in start.pools:
+            await self._start(pool.host)
+            if start.watchdogs and pool is start.watchdogs[0]:
+                await self._wait(partial(start.still_searching, pool), "the watchdog's leader", [pool.host])
+            elif start.watchdogs:
+                await asyncio.sleep(1)  # of members with equal priority, the watchdog prefers the oldest
+        instance = PgpoolInstance.as_run(start.pools[0])
+        if start.watchdogs and instance.value("wd_lifecheck_method") != "external":
             self._progress("waiting for Pgpool-II's life check, which starts after ten times wd_interval")
-            more_s = 20 * instances[0].number("wd_interval")
-            await self._wait(unwatched, "Pgpool-II's life check", self._stack.hosts, more_s)
+            more_s = 20 * instance.number("wd_interval")
+            await self._wait(start.without_life_check, "Pgpool-II's life check", self._stack.hosts, more_s)
+        await self._wait(start.disagreement, "every Pgpool-II to name the same primary", self._stack.hosts)
 
     async def _command(
         self, host: StackHost, file: str, *argv: str, stdin: bytes = b"", user: str = "postgres"
