@@ -30,7 +30,7 @@ def job(tmp_path_factory: pytest.TempPathFactory) -> Iterator[GitHubJob]:
     job = GitHubJob(tmp_path_factory.mktemp("runner"))
     try:
         job.machine = debian_root.build(root / "root", "bookworm", ["git"])
-        job.environment = job.machine.network() | {"OUTLAST_ASSESS_JOBS": "2"}
+        job.environment = job.machine.network()
         job.environment |= {"HOME": debian_root.HOME, "PATH": f"{debian_root.HOME}/shop/bin:/usr/bin:/bin"}
         shutil.copytree(SHOP, job.project, dirs_exist_ok=True)
         shutil.copytree(CHECKOUT / "examples/patroni-keepalived", job.project / "prod")
@@ -52,15 +52,15 @@ def test_a_sound_application_passes(job: GitHubJob, monkeypatch: pytest.MonkeyPa
     shutil.copyfile(SHOP / "shop.py", job.project / "shop.py")
     assert job.run() == 0
     assert "PASS  Your program survived 7 tested failures" in printed(job)
-    assert "proxy-restart" in job.summary.read_text()
+    assert job.summary.read_text().startswith("### PASS ")
     assert list(job.reports.glob("*.html"))
 
 
-def test_an_application_whose_worker_never_reconnects_fails(job: GitHubJob) -> None:
+def test_an_application_that_never_reconnects_to_its_cluster_fails(job: GitHubJob) -> None:
     broken = (SHOP / "shop.py").read_text().replace("time.sleep(0.5)", "raise")
     (job.project / "shop.py").write_text(broken)
-    assert job.run() == 1
-    assert re.search(r"^proxy-restart .*FAIL", printed(job), re.M)
+    assert job.run(run="assess --only proxy-restart") == 1
+    assert re.search(r"FAIL .*exit code 1 of worker", " ".join(printed(job).split()))
     assert ElementTree.parse(job.reports / "verdicts.xml").findall(".//failure")
 
 
