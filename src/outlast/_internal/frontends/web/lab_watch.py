@@ -213,6 +213,8 @@ class LabWatch:
                 timeline=server.sample.timeline or node.timeline,  # only a streaming standby reports one
                 write_obstacle=server.write_obstacle,
             )
+        if was_standby and node == self._node(spec.name):
+            return  # The lag comes with the primary's sample.
         now = self.scene.with_node(node)
         self._show(replace(now, nodes=tuple(self._with_replication(node, now.primary) for node in now.nodes)))
 
