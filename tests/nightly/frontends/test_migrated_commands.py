@@ -334,8 +334,9 @@ def test_logs_are_followed_until_ctrl_c_and_a_stopped_primary_is_replaced_and_st
 MANAGER = (
     Line(
         "./pgbalancer_cluster.py -v --init --config pgbalancer_cluster_simple.json",
-        f"pgbalancer-cluster -v --init --config {EXAMPLES / 'pgbalancer_cluster_simple.json'}",
-        "Cluster initialization complete",
+        f"pgbalancer-cluster -v --init --config {EXAMPLES / 'pgbalancer_cluster_simple.json'}"
+        " | sed -n \"s/^connect: \\(.*\\)/\\1 -wc 'SHOW pool_nodes'/p\" | sh",
+        "(?s)primary.*standby",
     ),
     Line("./pgbalancer_cluster.py --status", "pgbalancer-cluster --status", "(?s)primary1.*replica2"),
     Line(

@@ -24,6 +24,7 @@ from outlast._internal.base.config.cluster import NODES_MAX
 from outlast._internal.base.config.loader import load_clusters
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.frontends.cli.console import ERR
+from outlast._internal.frontends.cli.lab.connection_line import connection_lines
 from outlast._internal.frontends.cli.lab.status import node_document
 from outlast._internal.frontends.cli.main import run
 from outlast._internal.frontends.cli.options import collect, json_option
@@ -231,6 +232,7 @@ async def _init(
     made: list[str] = []
     tell = _teller(verbose)
     shown: list[JSON] = []
+    how_to_connect: list[str] = []
     try:
         for spec in specs:
             ERR.print(literal_text(f"Creating network: {spec.network} ({spec.subnet})"))
@@ -241,6 +243,7 @@ async def _init(
                 ERR.print(
                     literal_text(f"   {node.name} is healthy (after {checks} check{'s' * (checks > 1)})")
                 )
+            how_to_connect += await _connection_lines(brought_up.cluster)
             shown.append(
                 {
                     "lab": spec.name,
@@ -256,6 +259,15 @@ async def _init(
         print_json({"cluster": described.cluster_name, "runtime": specs[0].runtime, "labs": shown})
     else:
         say(f"Cluster initialization complete: {described.cluster_name}")
+        for line in how_to_connect:
+            say(line)
+
+
+async def _connection_lines(cluster: Cluster) -> list[str]:
+    """Return the lines that show how to connect through a lab's balancer, or to its servers if that was skipped."""
+    view = await with_services(cluster)
+    ports = [balancer.port for balancer in balancer_views(cluster, view) if balancer.port]
+    return connection_lines(cluster, view, ports)
 
 
 async def _healthy(cluster: Cluster, node: str) -> int:
