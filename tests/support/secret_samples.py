@@ -154,6 +154,8 @@ _FORMS_IN_LOGS = r"""
 # Tables
 | db.password | § |
 |db.password|§|
+| db.password | string | § |
+| db.password | env | override | § |
  db.password     | §
 db1  | 12:00:01 INFO  | 3 | db.password | two § | file |
 │ api.token │ § │

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from itertools import pairwise
 from typing import Final
 
 from outlast._internal.base.secrets import values
@@ -27,6 +28,7 @@ _NOT_A_VALUE: Final = re.compile(
     r"(?i)\W*(?:ok|done|passed|failed|skipped|success|error|(?:not |un)?set|missing|empty"  # a status
     r"|text|bytea|character varying(?:\(\d+\))?|authentication failed\b.*)\W*"  # a column's type, a padded message
 )
+_TYPE: Final = re.compile(r"(?i)(java\.lang\.)?str(ing)?|secret|password")
 _ELLIPSES: Final = ("..", "...", "---")
 
 
@@ -41,6 +43,15 @@ def in_rows(source: SourceText) -> Iterator[SecretPlace]:
         if place and (secret := secret_part(source, match["name"], place)):
             secret_end = secret.end
             yield secret
+        if match["border"] and names_password(match["name"]) and _is_row(source, match, is_one_word=True):
+            yield from _later_values(source, match.end())
+
+
+def _later_values(source: SourceText, start: int) -> Iterator[SecretPlace]:
+    """Yield a row's further cells that may hold its value: one that follows a type, or that looks like a password."""
+    for previous, cell in pairwise(_cells(source, start)):
+        if cell.value and (_TYPE.fullmatch(previous.value) or values.is_like_password(cell.value)):
+            yield cell
 
 
 def _value(source: SourceText, match: re.Match[str]) -> SecretPlace | None:
