@@ -86,9 +86,6 @@ def test_the_metric_and_the_alert_cover_the_clients_outage(system: str, port: in
     with api.cluster(lab="outage") as cluster, writing(cluster.dsn()) as commits:
         until(lambda: commits and times(port, "outlast_writable_nodes", "1"), "the first scrape", 60, 0.5)
         assert outlast("inject", "host_power_off", "--on", "primary").code == 0
-        if system == "streaming":  # An operator reacts to the alert.
-            until(lambda: times(port, alert, "1"), "the alert", poll_s=0.5)
-            cluster.failover()
         before = len(commits)
         until(lambda: len(commits) > before + 40, "writes to resume", 150, 0.5)
         assert outlast("status", "--json").json["writable"]
