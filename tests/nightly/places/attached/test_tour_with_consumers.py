@@ -84,7 +84,9 @@ def consumed(tmp_path_factory):
         (top / "wal").mkdir()
         decoding = ("-S", "audit", "--start", "-f", top / "changes")
         stack.enter_context(running(f"{BIN}/pg_recvlogical", "-d", source, *decoding))
-        stack.enter_context(running(f"{BIN}/pg_receivewal", "-d", source, "-D", top / "wal"))
+        stack.enter_context(
+            running(f"{BIN}/pg_receivewal", "-d", f"{source}&user=replicator", "-D", top / "wal")
+        )
         assert_all_receive("first-order", source, top)
         yield staging, source, top
 
@@ -120,7 +122,13 @@ def test_a_consumer_that_does_not_return_fails_the_drill(consumed, tmp_path):
     staging.attach(database="outlast")
     streaming = "SELECT 1 FROM pg_stat_replication WHERE application_name = 'once' AND write_lsn IS NOT NULL"
     with running(
-        f"{BIN}/pg_receivewal", "-d", f"{source}&application_name=once", "-n", "-s1", "-D", tmp_path
+        f"{BIN}/pg_receivewal",
+        "-d",
+        f"{source}&user=replicator&application_name=once",
+        "-n",
+        "-s1",
+        "-D",
+        tmp_path,
     ):
         until(lambda: sql(source, streaming), "pg_receivewal to stream")
         report = outlast("drill", "switchover", "--lab", "staging", "--json", timeout_s=400).json

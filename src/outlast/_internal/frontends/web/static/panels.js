@@ -17,7 +17,8 @@ const PANELS = [
   { title: "Active queries", unit: "all nodes", format: count, lines: (point) => ({ reading: sum(point, "reading"), writing: sum(point, "writing") }) },
   { title: "Inserts", unit: "rows per second", format: count, sorted: true, lines: each("inserts") },
   { title: "Sequential scans", unit: "per second", format: count, sorted: true, lines: each("scans") },
-  { title: "Rows read and written", unit: "per second", format: count, lines: (point) => ({ read: sum(point, "rows_read"), written: sum(point, "rows_written") }) },
+  { title: "Rows read", unit: "per second", format: count, lines: (point) => ({ read: sum(point, "rows_read") }) },
+  { title: "Rows written", unit: "per second", format: count, lines: (point) => ({ written: sum(point, "rows_written") }) },
 ];
 
 // A run records when its faults began and ended. Faults that were injected by hand are seen once a second.
