@@ -167,6 +167,19 @@ def test_an_archiver_and_an_unattached_standby_must_stream_again(servers, tmp_pa
     servers.start("db2")
 
 
+def test_a_load_without_faults_fails_if_it_stops_a_consumer(servers):
+    subscribe(servers, "TABLE orders")
+    on_subscriber(servers, "INSERT INTO orders VALUES (2)")
+    servers.sql(
+        "CREATE FUNCTION conflict() RETURNS event_trigger LANGUAGE plpgsql SECURITY DEFINER "
+        "AS 'BEGIN INSERT INTO public.orders VALUES (2) ON CONFLICT DO NOTHING; END'",
+        "CREATE EVENT TRIGGER conflict ON ddl_command_end EXECUTE FUNCTION conflict()",
+    )
+    attach(servers, "side-effects")
+    done = outlast("load", "append", "--lab", "shop", "--duration", "1", "--rate", "20/s", timeout_s=280)
+    assert done.code == 1 and "the consumer warehouse" in " ".join(done.out.split())
+
+
 def test_a_command_without_a_verdict_warns_of_a_stopped_consumer(servers, monkeypatch, caplog):
     monkeypatch.setattr(consumer_warnings, "RECONNECT_TIMEOUT_S", 0.1)
     subscribe(servers, "TABLE orders")

@@ -135,4 +135,4 @@ def test_a_consumer_that_does_not_return_fails_the_drill(consumed, tmp_path):
     (check,) = (check for check in report["checks"] if check["name"] == "still_works")
     assert check["verdict"] == "fail"
     assert check["summary"] == "the consumer once no longer works as before: it streams from no node"
-    assert "To repair the consumer once" in str(check["cause"])
+    assert "To repair a physical consumer" in str(check["cause"])

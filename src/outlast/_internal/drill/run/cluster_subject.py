@@ -174,7 +174,10 @@ class ClusterSubject(Subject):
         rejoin_s, trouble = await recover(self.cluster, timeout_s, faults)
         if not trouble:
             await _seen_following(self.observer, faults)
-            if faults or STILL_WORKS in self.prepared.drill.checks:
+            has_consumers = self.feature_watch.has_consumers  # a workload alone can stop one
+            if has_consumers:
+                self.request.say("waiting for the replication consumers to stream")
+            if faults or has_consumers or STILL_WORKS in self.prepared.drill.checks:
                 self._features = await self.feature_watch.observe_after(self.cluster, faults)
         return rejoin_s, trouble
 

@@ -26,7 +26,7 @@ from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.lab.routes.registry import outage_model
 from outlast._internal.results.checkers.overload import outage_grace_s
 from outlast._internal.results.history.coverage import HostDuty
-from outlast._internal.results.history.features import FeatureRecord, FeatureState
+from outlast._internal.results.history.features import FeatureKind, FeatureRecord, FeatureState
 from outlast._internal.results.history.history import FaultRecord
 
 FIRST_PROBE_TIMEOUT_S: Final = 5.0
@@ -60,6 +60,11 @@ class FeatureWatch:
         self._lapses: dict[str, FeatureState] = {}
         self._trouble = ""
         self._duties: FeatureDuties | None = None
+
+    @property
+    def has_consumers(self) -> bool:
+        """Whether a replication client outside the cluster streamed before the workload."""
+        return any(state.kind is FeatureKind.CONSUMER for state in self._working())
 
     async def observe_before(self, cluster: Cluster) -> None:
         """Record which features, such as WAL archiving, work before any fault is injected."""

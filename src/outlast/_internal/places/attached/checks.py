@@ -8,11 +8,12 @@ from typing import Final
 
 import psycopg
 
-from outlast._internal.base.errors import HostError
+from outlast._internal.base.errors import ClusterError, HostError
 from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis
 from outlast._internal.lab.interfaces.base import HasLeaderRecord, NodeView, Role
 from outlast._internal.places.attached.client_path import route_trouble, unit_trouble
 from outlast._internal.places.attached.cluster import AttachedServers
+from outlast._internal.places.attached.consumer_warnings import endangered_slots
 from outlast._internal.places.attached.failover_checks import examine_failover
 from outlast._internal.places.attached.host_facts import observe_nodes
 from outlast._internal.places.attached.machines import Machines
@@ -51,10 +52,20 @@ async def examine_attached(cluster: AttachedServers) -> list[Diagnosis]:
         *await _client_path(cluster),
         _failover(found, mine, refused),
         await examine_side_effects(cluster),
+        *await _logical_slots(cluster),
         # Leave out unreachable servers here, because the check "servers answer" above reports them.
         *_remarks(describe(found.asked, [server for server in seen if server.survey], None).remarks),
         *await _machines_and_failover(cluster),
     ]
+
+
+async def _logical_slots(cluster: AttachedServers) -> list[Diagnosis]:
+    try:
+        return [
+            Diagnosis("logical slots", CheckState.NOTE, caveat) for caveat in await endangered_slots(cluster)
+        ]
+    except ClusterError:
+        return []  # the other checks report a server that does not answer
 
 
 async def _client_path(cluster: AttachedServers) -> list[Diagnosis]:

@@ -87,6 +87,8 @@ class AttachedServers(FeaturedServers):
         self.credentials = Credentials({}, Path(os.devnull))
         self.model = OutageModel(attached.outage_s, f"the outage_s setting of {attached.name}")
         self.has_schema = False
+        self.consumers_before_schema: Sequence[FeatureState] = ()
+        """The consumers that streamed before the workload's schema was created, which alone can stop one."""
         self.stopped_units: dict[str, list[str]] = {}
         """The units on each host that ``service_stop`` has stopped, including those that depend on its target."""
         self.load_options = IN_SCHEMA
@@ -266,6 +268,13 @@ class AttachedServers(FeaturedServers):
         if self.is_scratch_copy:
             return ()
         return await consumers.streaming_consumers(partial(self.query_nodes, skips_down=skips_down))
+
+    async def feature_states(self) -> Sequence[FeatureState]:
+        """Return the features that a run must leave working, with the consumers. Raises ClusterError."""
+        streaming = self.consumers_before_schema or await self.streaming_consumers()
+        states = [*await super().feature_states(), *streaming]
+        self.consumers_before_schema = ()  # a later run in this session has its own baseline
+        return states
 
     def pinned_dsn(self, node: str) -> str:
         """Return the connection string for a workload client that is pinned to one node."""

@@ -11,6 +11,7 @@ from collections.abc import AsyncIterator, Sequence
 from typing import Final
 
 from outlast._internal.base.errors import ClusterError, OutlastError
+from outlast._internal.base.timeout_scaling import unscaled
 from outlast._internal.base.wording import joined
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.places.attached.cluster import AttachedServers
@@ -32,6 +33,12 @@ async def consumer_caveats(cluster: AttachedServers) -> list[str]:
     if consumers := await cluster.streaming_consumers(skips_down=True):
         names = joined([consumer.name for consumer in consumers])
         caveats.append(f"The failures interrupt {names}. A run fails unless the streaming resumes by itself.")
+    return [*caveats, *await endangered_slots(cluster)]
+
+
+async def endangered_slots(cluster: AttachedServers) -> list[str]:
+    """Describe each logical slot that some node lacks. Raises ClusterError."""
+    caveats = []
     slots_by_node = await cluster.query_nodes(_LOGICAL_SLOTS)
     for row in sorted(set().union(*slots_by_node.values())):
         if lacking := [node for node, slots in slots_by_node.items() if row not in slots]:
@@ -43,12 +50,19 @@ async def consumer_caveats(cluster: AttachedServers) -> list[str]:
 
 
 @contextlib.asynccontextmanager
-async def watch_consumers(cluster: AttachedServers) -> AsyncIterator[None]:
-    """Warn about each consumer that streamed before a with block, and does not stream after it."""
+async def watch_consumers(cluster: AttachedServers, *, warns_first: bool = True) -> AsyncIterator[None]:
+    """Warn about each consumer that streamed before a with block, and does not stream after it.
+
+    Args:
+        warns_first: Whether to begin by naming the slots that a failover would lose.
+    """
     before: Sequence[FeatureState] = ()
     # `outlast heal` must also work on a cluster that is down.
     with contextlib.suppress(OutlastError):
         before = await cluster.streaming_consumers()
+        if warns_first:
+            for caveat in await endangered_slots(cluster):
+                LOG.warning("warning: %s", caveat)
     try:
         yield
     finally:
@@ -67,6 +81,8 @@ async def _warn_of_stopped(cluster: AttachedServers, before: Sequence[FeatureSta
         return ", ".join(consumer.name for consumer in stopped)
 
     with contextlib.suppress(OutlastError):
-        await wait_for(unmet, RECONNECT_TIMEOUT_S, "the consumers to stream again")
+        await wait_for(unmet, unscaled(RECONNECT_TIMEOUT_S), "the consumers to stream again")
     for consumer in stopped:
-        LOG.warning("warning: %s has not resumed streaming\nhint: %s", consumer.name, consumer.advice)
+        LOG.warning("warning: %s has not resumed streaming", consumer.name)
+    for advice in dict.fromkeys(consumer.advice for consumer in stopped):
+        LOG.warning("hint: %s", advice)

@@ -53,8 +53,7 @@ async def dry_run(
     )
     await refuse_side_effects(cluster)
     lines, machines = [GRANTS["load"]], cluster.machines
-    if plan:
-        lines += [f"warning: {caveat}" for caveat in await consumer_caveats(cluster)]
+    lines += [f"warning: {caveat}" for caveat in await consumer_caveats(cluster)]
     try:
         if cluster.attached.faults:
             await machines.open(recover=False)

@@ -107,7 +107,8 @@ async def session(cluster: AttachedServers, *, faults: bool) -> AsyncIterator[No
             agent processes on the machines. They first undo what a killed run left behind.
     """
     async with reserved(cluster), contextlib.AsyncExitStack() as stack:
-        await stack.enter_async_context(watch_consumers(cluster))
+        has_shown_plan = _RESERVED.get() is not None or cluster.is_scratch_copy
+        await stack.enter_async_context(watch_consumers(cluster, warns_first=faults and not has_shown_plan))
         if isinstance(cluster, HasJanitor):
             await stack.enter_async_context(cluster.guarded_by_janitor())
         stack.push_async_callback(lambda: asyncio.shield(_clean_up(cluster)))
@@ -200,6 +201,8 @@ async def prepare_load(cluster: AttachedServers) -> None:
                     "warning: standbys that are not attached will not be compared with the primary (%d found)",
                     unlisted,
                 )
+            with contextlib.suppress(ClusterError):  # a standby is down; a drill asks again when it starts
+                cluster.consumers_before_schema = await cluster.streaming_consumers()
             write_atomic(cluster.lab.folder / SCHEMA_NOTE, "", synced=True)
             creating = load_schema.create(primary, [str(user)] if user else [])
             has_role = await within(primary, creating, scaled(SQL_TIMEOUT_S))

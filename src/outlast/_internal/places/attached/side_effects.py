@@ -30,7 +30,7 @@ SELECT 'hidden slots', quote_ident(current_user) WHERE current_setting('wal_leve
     AND has_function_privilege('pg_get_replication_slots()', 'EXECUTE'))
 UNION ALL
 SELECT 'event trigger', quote_ident(evtname) FROM pg_event_trigger
-WHERE evtenabled <> 'D' AND evtevent <> 'login' AND (evttags IS NULL OR EXISTS (
+WHERE evtenabled <> 'D' AND evtevent NOT IN ('login', 'table_rewrite') AND (evttags IS NULL OR EXISTS (
   SELECT FROM unnest(evttags) AS tag WHERE tag ~ '^([A-Z]+ (SCHEMA|TABLE|INDEX|SEQUENCE|OWNED)|COMMENT|GRANT)$'))
 """
 _EFFECTS: Final = {
@@ -79,7 +79,7 @@ async def refuse_side_effects(cluster: AttachedServers, *, emits_messages: bool 
     if refused := _refused(effects, attached):
         refusal = UnavailableError(
             f"cannot run a workload in the database {attached.database} of {attached.name}: {_describe(refused)}",
-            hint=_way_around(refused, attached),
+            hint=_way_around(refused),
         )
         refusal.is_skippable = False  # a suite must not skip every drill, and pass
         raise refusal
@@ -95,7 +95,7 @@ async def examine_side_effects(cluster: AttachedServers) -> Diagnosis:
     if refused := _refused(effects, attached):
         state = CheckState.BAD if attached.allows("load") else CheckState.NOTE
         observed = f"no workload can run in the database {attached.database}: {_describe(refused)}"
-        return Diagnosis(_CHECK, state, observed, _way_around(refused, attached))
+        return Diagnosis(_CHECK, state, observed, _way_around(refused))
     if effects:
         return Diagnosis(_CHECK, CheckState.NOTE, f"as you have allowed, {_describe(effects)}")
     observed = "a workload would reach no publication, logical consumer or event trigger"
@@ -110,12 +110,12 @@ def _describe(effects: Sequence[SideEffect]) -> str:
     return "; ".join(effect.description for effect in effects)
 
 
-def _way_around(refused: Sequence[SideEffect], attached: AttachedSpec) -> str:
-    keys = "`database`, and the dbname in `clients`," if attached.clients else "`database`"
+def _way_around(refused: Sequence[SideEffect]) -> str:
     hint = (
-        "give the workload a database of its own: run CREATE DATABASE outlast TEMPLATE template0, "
-        f"set {keys} in the cluster file to outlast, and attach that file again (with --dsn, change its dbname)"
+        "give the workload a database of its own: run CREATE DATABASE outlast TEMPLATE template0, and name it in "
+        "--dsn, or in the cluster file's `database` and any `clients`. Then attach that file again, with the same "
+        "--allow options"
     )
     if any(effect.is_harmful for effect in refused):
         return hint
-    return f"{hint}. If this does no harm, add --allow {SIDE_EFFECTS} to your other permissions instead"
+    return f"{hint}. Or, if this does no harm, add --allow {SIDE_EFFECTS} to outlast attach, and use that cluster"

@@ -40,15 +40,15 @@ SELECT 0, 'receiver', '', '' WHERE pg_is_in_recovery()
 """
 _OTHER_STANDBYS: Final = "replication to the standbys that are not attached"
 _LOGICAL_ADVICE: Final = (
-    "To repair {name}, read its log for the error, and connect it to the primary, best through the clients' entry "
-    "point. For a subscriber, use ALTER SUBSCRIPTION ... CONNECTION. Start a program that has exited. If the primary "
-    "lacks the slot, create it with pg_create_logical_replication_slot, and copy the data again, because the "
-    "changes in between are missing. A slot that nothing reads makes its node keep all WAL, so drop any that is left "
-    "on a former primary."
+    "To repair a logical consumer, read its log for the error, and connect it to the primary, best through the "
+    "clients' entry point. For a subscriber, use ALTER SUBSCRIPTION ... CONNECTION. Start a program that has exited. "
+    "If the primary lacks the slot, run pg_create_logical_replication_slot there, with the name, database and plugin "
+    "that pg_replication_slots shows on the former primary. The consumer then lacks the changes in between, so "
+    "compare its data or copy it again. Drop the slot on the former primary, which otherwise keeps all WAL."
 )
 _PHYSICAL_ADVICE: Final = (
-    "To repair {name}, read the client's log for the error, and connect it to the primary, best through the clients' "
-    "entry point. Start a program that has exited. If the primary lacks its slot, create it with "
+    "To repair a physical consumer, read its log for the error, and connect it to the primary, best through the "
+    "clients' entry point. Start a program that has exited. If the primary lacks its slot, create it with "
     "pg_create_physical_replication_slot. If the client has missed WAL, or has WAL of an abandoned timeline, "
     "take a new base backup."
 )
@@ -105,9 +105,10 @@ def _consumers(streams: Sequence[_Stream]) -> list[FeatureState]:
             other_standbys += 1
     states = [_named_consumer(name, by_name[name]) for name in sorted(by_name)]
     if other_standbys > 0:
-        advice = _PHYSICAL_ADVICE.format(name=_OTHER_STANDBYS)
         states.append(
-            FeatureState(FeatureKind.CONSUMER, _OTHER_STANDBYS, other_standbys, "it streams", advice)
+            FeatureState(
+                FeatureKind.CONSUMER, _OTHER_STANDBYS, other_standbys, "it streams", _PHYSICAL_ADVICE
+            )
         )
     return states
 
@@ -116,6 +117,4 @@ def _named_consumer(subject: str, streams: Sequence[_Stream]) -> FeatureState:
     name = feature_name(FeatureKind.CONSUMER, subject)
     sources = joined(sorted({stream.node for stream in streams}))
     advice = _LOGICAL_ADVICE if streams[0].kind == "logical" else _PHYSICAL_ADVICE
-    return FeatureState(
-        FeatureKind.CONSUMER, name, len(streams), f"it streams from {sources}", advice.format(name=name)
-    )
+    return FeatureState(FeatureKind.CONSUMER, name, len(streams), f"it streams from {sources}", advice)

@@ -79,7 +79,6 @@ class FeaturedServers(ProbedServers):
                 await self._checked_archive(archive, primary) if archive else None,
                 *await replication.slots(primary, managed, self._named_slots()),
             ]
-        states += await self.streaming_consumers()
         for port in await self.first_entry_states(ports):
             states.append(replace(port, node=primary.name) if port.is_required else port)
         return [state for state in states if state is not None]
