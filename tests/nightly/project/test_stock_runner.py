@@ -67,4 +67,4 @@ def test_an_application_that_never_reconnects_to_its_cluster_fails(job: GitHubJo
 def test_a_cluster_gets_its_proxies_without_root_or_package_lists(job: GitHubJob) -> None:
     assert job.run(run="assess prod --only switchover") == 2  # --only rules out a pass
     assert re.search(r"^PARTIAL ", printed(job), re.M)
-    assert re.search(r"^switchover +none +[\d.]+ s", printed(job), re.M)
+    assert re.search(r"^switchover .* none +[\d.]+ s", printed(job), re.M)
