@@ -47,3 +47,8 @@ def for_s(span_s: float) -> Callable[[], bool]:
 async def forever() -> None:
     """Block until the test cancels or kills the caller."""
     await asyncio.Event().wait()
+
+
+async def delay(seconds: float) -> None:
+    """Take this long, where the delay is the test's input, such as a server's slow answer."""
+    await asyncio.sleep(seconds)

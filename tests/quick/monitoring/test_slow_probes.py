@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any, cast
 
 import pytest
+from waiting import delay
 
 from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.base.config import load_cluster
@@ -39,7 +40,7 @@ class SlowCluster(SimulatedCluster):
         view = await super().view()
         try:
             with probing(str(view.primary), 2.5) as timeout_s:
-                await asyncio.wait_for(asyncio.sleep(self.delays_s.pop(0) if self.delays_s else 0), timeout_s)
+                await asyncio.wait_for(delay(self.delays_s.pop(0) if self.delays_s else 0), timeout_s)
         except TimeoutError:
             return replace(view, ready=False, primary=None, missing="no node accepts writes")
         return view
@@ -93,7 +94,7 @@ class ScriptedConnection:
         delay_s = self.delays_s.pop(0) if self.delays_s else 0
         if delay_s is None:
             raise ConnectionRefusedError("refused")
-        await asyncio.sleep(delay_s)
+        await delay(delay_s)
         return PRIMARY, ""
 
     def close(self) -> None:
@@ -126,6 +127,6 @@ async def test_a_metric_is_absent_while_a_node_is_slow_and_zero_while_it_is_down
     node = state.nodes["pg-node-1"]
     watch = NodeWatch(node, cast(KeptConnection, ScriptedConnection(list(delays_s))), "", scrape)
     with pytest.raises(TimeoutError):
-        await asyncio.wait_for(watch.run(lambda: asyncio.sleep(1)), 15.2)
+        await asyncio.wait_for(watch.run(lambda: delay(1)), 15.2)
     assert values == expected
     assert node.downs == expected.count(0)

@@ -15,7 +15,7 @@ import pytest
 from program import outlast
 from served import serving
 from skips import needs
-from waiting import until
+from waiting import delay, until
 
 from outlast._internal.base.clock import wall_ms
 from outlast._internal.lab.clusters import lookup
@@ -79,7 +79,7 @@ def metric(name: str) -> float | None:
 async def signal_primary(number: signal.Signals, after_s: float = 0) -> None:
     cluster = cast(ServerGroup, lookup.attach("lab"))
     pids = await cluster.server_pids(PRIMARY)
-    await asyncio.sleep(after_s)
+    await delay(after_s)
     await cluster.lab.hosts[PRIMARY].signal(number, pids=pids)
 
 

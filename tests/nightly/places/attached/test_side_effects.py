@@ -1,7 +1,10 @@
 """What a workload would reach on real servers, and whether their consumers still stream."""
 
 import asyncio
+import os
 import re
+import signal
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import psycopg
@@ -61,6 +64,7 @@ def subscribe(servers, tables):
         f"CREATE PUBLICATION feed FOR {tables}",
         "SELECT pg_create_logical_replication_slot('warehouse', 'pgoutput')",
         "ALTER SYSTEM SET wal_retrieve_retry_interval = '200ms'",
+        "ALTER SYSTEM SET wal_sender_timeout = '10s'",
         "SELECT pg_reload_conf()",
     )
     on_subscriber(servers, "CREATE TABLE orders (id int PRIMARY KEY)")
@@ -77,8 +81,15 @@ def assert_order_arrives(servers, number):
     until(lambda: (number,) in on_subscriber(servers, "SELECT id FROM orders"), f"order {number}")
 
 
-def levels_now(cluster, before):
-    return {state.name: state.level for state in asyncio.run(cluster.recheck_features(before, now_ns()))}
+def wait_for_levels(cluster, before, expected):
+    since_ns = now_ns()
+
+    def are_reached():
+        states = asyncio.run(cluster.recheck_features(before, since_ns))
+        return expected.items() <= {state.name: state.level for state in states}.items()
+
+    until(are_reached, f"the levels {expected}")
+    assert are_reached() and are_reached()
 
 
 def test_a_publication_of_all_tables_is_refused_and_the_hint_gets_around_it(servers):
@@ -145,14 +156,14 @@ def test_a_subscriber_that_keeps_failing_is_noticed_and_the_upgrade_notes_repair
         "DROP SCHEMA outlast_load CASCADE",
         "INSERT INTO orders VALUES (2)",
     )
-    assert levels_now(cluster, before) == {"the logical slot warehouse": 1, "the consumer warehouse": 0}
+    wait_for_levels(cluster, before, {"the logical slot warehouse": 1, "the consumer warehouse": 0})
 
     on_subscriber(servers, re.search(r"CREATE SCHEMA outlast_load;[^`]+", UPGRADING.read_text())[0])
     assert_order_arrives(servers, 3)
     on_subscriber(servers, "DROP SCHEMA outlast_load CASCADE")
     assert_order_arrives(servers, 4)
     assert on_subscriber(servers, "SELECT count(*) FROM orders") == [(4,)]
-    assert levels_now(cluster, before)["the consumer warehouse"] == 1
+    wait_for_levels(cluster, before, {"the consumer warehouse": 1})
 
 
 def test_an_archiver_and_an_unattached_standby_must_stream_again(servers, tmp_path):
@@ -161,9 +172,9 @@ def test_an_archiver_and_an_unattached_standby_must_stream_again(servers, tmp_pa
     with servers.client("pg_receivewal", "barman", "-D", tmp_path / "wal"):
         before = asyncio.run(cluster.feature_states())
     standbys = "replication to the standbys that are not attached"
-    assert levels_now(cluster, before) == {"the consumer barman": 0, standbys: 1}
+    wait_for_levels(cluster, before, {"the consumer barman": 0, standbys: 1})
     servers.stop("db2")
-    assert levels_now(cluster, before)[standbys] == 0
+    wait_for_levels(cluster, before, {standbys: 0})
     servers.start("db2")
 
 
@@ -190,3 +201,27 @@ def test_a_command_without_a_verdict_warns_of_a_stopped_consumer(servers, monkey
 
     asyncio.run(stop_subscriber(attach(servers)))
     assert "the consumer warehouse has not resumed streaming" in caplog.text
+
+
+@pytest.mark.parametrize("user", ["app", "plain"])
+def test_a_consumer_that_hangs_does_not_count_as_streaming(servers, user):
+    subscribe(servers, "TABLE orders")
+    cluster = attach(servers, user=user)
+    before = asyncio.run(cluster.feature_states())
+    ((worker,),) = servers.sql("SELECT pid FROM pg_stat_subscription")
+    os.kill(worker, signal.SIGSTOP)
+    try:
+        wait_for_levels(cluster, before, {"the consumer warehouse": 0})
+    finally:
+        os.kill(worker, signal.SIGCONT)
+
+
+def test_a_publication_that_appears_during_a_run_ends_it(servers):
+    attach(servers)
+    with ThreadPoolExecutor() as pool:
+        load = pool.submit(outlast, "load", "append", "--lab", "shop", "--duration", "60", "--rate", "20/s")
+        until(
+            lambda: servers.sql("SELECT 1 FROM pg_tables WHERE schemaname = 'outlast_load'"), "the workload"
+        )
+        servers.sql("CREATE PUBLICATION late FOR ALL TABLES")
+    assert load.result().code == 2 and "the publication late" in " ".join(load.result().err.split())

@@ -159,7 +159,7 @@ def _cluster(state: LabSamples) -> Iterator[Metric]:
     # These metrics follow the primary. While there is none, they keep the last primary's values.
     followed = state.nodes[state.followed]
     yield _gauge("outlast_writable_up", "1 if the cluster has a writable primary", none,
-                 [((), None if writable is None else writable > 0)])  # fmt: skip
+                 [((), None if writable is None else bool(writable))])  # fmt: skip
     yield _gauge("outlast_writable_node_info", "most recent writable primary, in the node label", ("node",),
                  [((state.last_writable or state.followed,), 1)])  # fmt: skip
     yield _gauge("outlast_writable_age_seconds", "time since the primary was last sampled", none,

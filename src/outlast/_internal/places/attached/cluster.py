@@ -42,7 +42,7 @@ from outlast._internal.postgres.servers.remote_probe import (
 )
 from outlast._internal.postgres.servers.restricted_functions import allowed_rows
 from outlast._internal.postgres.servers.views import Connection, fetch_within, within
-from outlast._internal.results.history.features import FeatureState
+from outlast._internal.results.history.features import FeatureKind, FeatureState
 
 if TYPE_CHECKING:
     from outlast._internal.drill.faults.base import Fault
@@ -87,6 +87,7 @@ class AttachedServers(FeaturedServers):
         self.credentials = Credentials({}, Path(os.devnull))
         self.model = OutageModel(attached.outage_s, f"the outage_s setting of {attached.name}")
         self.has_schema = False
+        self._reply_watches: dict[int, consumers.ReplyWatch] = {}
         self.consumers_before_schema: Sequence[FeatureState] = ()
         """The consumers that streamed before the workload's schema was created, which alone can stop one."""
         self.stopped_units: dict[str, list[str]] = {}
@@ -275,6 +276,16 @@ class AttachedServers(FeaturedServers):
         states = [*await super().feature_states(), *streaming]
         self.consumers_before_schema = ()  # a later run in this session has its own baseline
         return states
+
+    async def recheck_features(self, wanted: Sequence[FeatureState], since_ns: int) -> Sequence[FeatureState]:
+        """Probe features again. A consumer must have replied since the first call with this ``since_ns``."""
+        others = [state for state in wanted if state.kind is not FeatureKind.CONSUMER]
+        current = dict(zip(others, await super().recheck_features(others, since_ns), strict=True))
+        streaming: Sequence[FeatureState] = ()
+        if len(others) < len(wanted):
+            replies = self._reply_watches.setdefault(since_ns, consumers.ReplyWatch())
+            streaming = await consumers.streaming_consumers(self.query_nodes, replies)
+        return [current.get(old) or consumers.consumer_again(old, streaming) for old in wanted]
 
     def pinned_dsn(self, node: str) -> str:
         """Return the connection string for a workload client that is pinned to one node."""

@@ -27,6 +27,7 @@ from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.remote import require_sound_route
 from outlast._internal.places.attached.cluster import AttachedServers
 from outlast._internal.places.attached.load_schema import SIZE_BYTES
+from outlast._internal.places.attached.side_effects import abort_on_side_effects
 from outlast._internal.places.attached.spec import LOAD_NAME, LOCAL, AbortWhen, AttachedSpec
 from outlast._internal.postgres.clients.sql_load import pinned_rate_per_s
 from outlast._internal.postgres.servers.start_time import SERVER_START
@@ -37,6 +38,7 @@ from outlast._internal.results.history.reading import live_counts
 from outlast._internal.results.history.server_names import note_servers
 
 EVERY_S: Final = 1.0
+_SURVEY_EVERY_S: Final = 5.0
 LOOK_TIMEOUT_S: Final = 3.0
 MB: Final = 1024**2
 _LAST_HEAL_S: Final = 5.0
@@ -110,7 +112,7 @@ def limited(drill: DrillSpec, attached: AttachedSpec, cluster: Cluster | None = 
 async def enforce_limits(cluster: AttachedServers, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
     """Await ``work``. If a limit is exceeded, cancel it, wait for its cleanup, and raise AbortedError."""
     began_ns = now_ns()
-    watches = _watch(cluster, recordings), _watch_tunnels(cluster, began_ns)
+    watches = _watch(cluster, recordings), _watch_tunnels(cluster, began_ns), _watch_side_effects(cluster)
     tasks = [asyncio.create_task(coroutine) for coroutine in (work, *watches)]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
@@ -122,6 +124,13 @@ async def enforce_limits(cluster: AttachedServers, recordings: Path, work: Corou
         task.result()
     _check_tunnels(cluster, began_ns)
     await _sample(cluster, recordings)  # a server may have restarted since the last sample
+    await abort_on_side_effects(cluster)
+
+
+async def _watch_side_effects(cluster: AttachedServers) -> None:
+    while True:
+        await asyncio.sleep(_SURVEY_EVERY_S)
+        await abort_on_side_effects(cluster)
 
 
 async def _watch_tunnels(cluster: AttachedServers, since_ns: int) -> None:

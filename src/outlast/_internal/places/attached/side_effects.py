@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from outlast._internal.base.errors import ClusterError, UnavailableError
+from outlast._internal.base.errors import AbortedError, ClusterError, UnavailableError
 from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis
 from outlast._internal.places.attached.cluster import AttachedServers
 from outlast._internal.places.attached.spec import SIDE_EFFECTS, AttachedSpec
@@ -83,6 +83,21 @@ async def refuse_side_effects(cluster: AttachedServers, *, emits_messages: bool 
         )
         refusal.is_skippable = False  # a suite must not skip every drill, and pass
         raise refusal
+
+
+async def abort_on_side_effects(cluster: AttachedServers) -> None:
+    """Raise AbortedError if the running workload has gained an effect that the user has not allowed."""
+    if cluster.is_scratch_copy:
+        return
+    try:
+        refused = _refused(await find_side_effects(cluster), cluster.attached)
+    except ClusterError:
+        return  # a fault is active
+    if refused:
+        raise AbortedError(
+            f"aborted, because this is new since the run began: {_describe(refused)}",
+            hint="the workload's last writes may have reached it; to repair a subscriber, see docs/upgrading.md",
+        )
 
 
 async def examine_side_effects(cluster: AttachedServers) -> Diagnosis:

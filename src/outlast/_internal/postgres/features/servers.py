@@ -17,7 +17,7 @@ from outlast._internal.base.errors import ClusterError, HostError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.lab.interfaces.base import Cluster, HasPrimary
 from outlast._internal.lab.interfaces.features import ClientEntry
-from outlast._internal.postgres.features import archiving, consumers, entries, replication
+from outlast._internal.postgres.features import archiving, entries, replication
 from outlast._internal.postgres.features.primary import TIMEOUT_S, PrimarySession
 from outlast._internal.postgres.servers.probed import ProbedServers
 from outlast._internal.postgres.servers.remote_probe import one_line
@@ -60,14 +60,6 @@ class FeaturedServers(ProbedServers):
         """Return the logical slots that the manager maintains, after giving it time to copy them to the standbys."""
         return ()
 
-    async def streaming_consumers(self, *, skips_down: bool = False) -> Sequence[FeatureState]:
-        """Return the replication clients outside the cluster. A lab has none, apart from its workloads' own.
-
-        Args:
-            skips_down: Whether a standby may be unreachable. Otherwise that raises ClusterError.
-        """
-        return ()
-
     async def feature_states(self) -> Sequence[FeatureState]:
         """Return the state of each configured feature, such as WAL archiving or a read port. Raises ClusterError."""
         managed = await self.managed_slots()
@@ -85,17 +77,8 @@ class FeaturedServers(ProbedServers):
 
     async def recheck_features(self, wanted: Sequence[FeatureState], since_ns: int) -> Sequence[FeatureState]:
         """Probe the features in ``wanted`` again, and return their current states. Raises ClusterError."""
-        streaming: Sequence[FeatureState] = ()
-        if any(state.kind is FeatureKind.CONSUMER for state in wanted):
-            streaming = await self.streaming_consumers(skips_down=True)
-        states = []
         async with self._primary_session() as primary:
-            for old in wanted:
-                if old.kind is FeatureKind.CONSUMER:
-                    states.append(consumers.consumer_again(old, streaming))
-                else:
-                    states.append(await self._feature_again(old, primary, since_ns))
-        return states
+            return [await self._feature_again(state, primary, since_ns) for state in wanted]
 
     async def features_despite(
         self, wanted: Sequence[FeatureState], affected: Collection[str]
