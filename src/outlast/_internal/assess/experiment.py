@@ -39,8 +39,8 @@ class Experiment:
     """One failure scenario of an assessment, prepared as a drill for a particular cluster.
 
     Attributes:
-        drill: The scenario's drill, with the assessment's limits as its checks. They do not include the RPO or
-            ``after_healing_s``, which only the assessment applies.
+        drill: The scenario's drill, with the assessment's limits as its checks. They do not include the RPO,
+            which only the assessment applies.
         model_s: The longest outage that the cluster's settings allow for one failover.
         outage_limit_s: The drill's limit on downtime.
         allowance_s: The margin that is subtracted from the user's recovery time objective. Downtime
@@ -206,8 +206,10 @@ def _limited(failure: FailureMode, spec: ClusterSpec, model_s: float, allowed_s:
         after_s = max(allowed_s, model_s) if failure.origin == "simulation" else allowed_s
         limit_s = stated_s or round(_longest_absence_s(drill, model_s) + after_s, 1)
     checks = {**drill.checks, "acked_lost": 0, "two_writers_s": 0, "outage_s": limit_s}
-    drill = replace(drill, checks=checks, fast_forward=False, unaided=is_held)
     after_healing_s = None if is_held or failure.origin == "simulation" else min(allowed_s, limit_s)
+    if after_healing_s is not None:
+        checks["after_healing_s"] = after_healing_s
+    drill = replace(drill, checks=checks, fast_forward=False, unaided=is_held)
     return Experiment(failure, spec, drill, model_s, limit_s, after_healing_s=after_healing_s)
 
 

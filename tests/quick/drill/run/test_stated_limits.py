@@ -129,7 +129,12 @@ def test_each_limit_gets_one_check_with_its_value_or_is_refused(workload):
         validate_checks(drill)
         made = make_checkers(Terms(drill, 30.0, 0, {}))
         (judge,) = (checker for checker in made if not unjudged_limits(drill.checks, [checker.name]))
-        if value is not True and (name, workload) != ("altered_rows", "soak-writer"):
+        if name == "after_healing_s":
+            healed = FaultRecord("net_partition", ("n1",), START, START, START, START + 5 * SECOND, True, "")
+            late = replace(load(workload, (4, 12)), faults=(healed,))
+            assert findings(late, workload, after_healing_s=5)["outage"].verdict is Verdict.FAIL
+            assert findings(late, workload, after_healing_s=9)["outage"].verdict is Verdict.PASS
+        elif value is not True and (name, workload) != ("altered_rows", "soak-writer"):
             assert judge.check(history, NEVER).limit == value, name
 
 

@@ -64,7 +64,7 @@ def can_judge(limit: str, workload: Workload) -> bool:
         or check.name in workload.checkers
         or (check.suits and check.suits(_traits(workload)))
         for check in DECLARED.values()
-        if check.key == limit
+        if limit in check.limits
     )
 
 
@@ -96,7 +96,7 @@ def validate_checks(drill: DrillSpec) -> None:
             key="workload",
         )
     terms = Terms(drill, 0.0, 0, {})
-    judged = {check.key for check, _ in _chosen(terms)}
+    judged = {name for check, _ in _chosen(terms) for name in check.limits}
     for name, limit in drill.checks.items():
         if limit is False or name in judged:
             continue
@@ -202,7 +202,7 @@ def _of_workload(terms: Terms, workload: WorkloadTraits) -> Iterator[CheckDefini
     if not workload.has_writes and any(traits.has_writes(WORKLOADS[name]) for name in drill.workload):
         covered |= {name for name, limit in LIMITS.items() if limit.of_writers}
     for check in DECLARED.values():
-        is_stated = drill.checks.get(check.key, False) is not False
+        is_stated = any(drill.checks.get(name, False) is not False for name in check.limits)
         if is_stated and check.key not in covered and check.suits and check.suits(workload):
             covered.add(check.key)
             yield check

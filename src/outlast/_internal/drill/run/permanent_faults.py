@@ -29,7 +29,7 @@ _ENDS_PROCESSES: Final = frozenset({"process_kill", "process_stop"})
 _MAY_END_PROCESSES: Final = frozenset(
     {"crash_loop", "disk_full", "wal_full", "disk_read_only", "oom_kill", "postmaster_oom_kill", "power_loss"}
 )
-_NEEDS_A_HEAL: Final = ("rejoin_s", "writable_again_s")
+_NEEDS_A_HEAL: Final = ("rejoin_s", "writable_again_s", "after_healing_s")
 
 
 def check_permanent(drill: DrillSpec) -> None:

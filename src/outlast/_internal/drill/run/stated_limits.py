@@ -50,7 +50,7 @@ def unjudged_limits(stated: Mapping[str, object], finding_names: Collection[str]
     """
     missing = []
     for name, limit in stated.items():
-        judges = {check.finding or check.name for check in CHECKS.values() if check.key == name}
+        judges = {check.finding or check.name for check in CHECKS.values() if name in check.limits}
         if limit is not False and sum(found in judges for found in finding_names) != 1:
             missing.append(f"{name}: {limit}")
     if not missing:

@@ -192,6 +192,13 @@ class CheckDefinition:
     extra: str = ""
     only_with: tuple[str, ...] = ()
     """If this is not empty, the check runs only if the drill sets at least one of these workload parameters."""
+    further_limits: tuple[LimitDefinition, ...] = ()
+    """Limits that the checker enforces beside ``limit``, if the drill sets them."""
+
+    @property
+    def limits(self) -> dict[str, LimitDefinition]:
+        """All the limits that the check enforces, by name."""
+        return {limit.name: limit for limit in (self.limit, *self.further_limits) if limit}
 
     @property
     def key(self) -> str:
@@ -369,12 +376,12 @@ class _Checks(Registry[CheckDefinition]):
 class _Limits(Mapping[str, LimitDefinition]):
     def __getitem__(self, name: str) -> LimitDefinition:
         for check in CHECKS.values():
-            if check.limit and check.key == name:
-                return check.limit
+            if name in check.limits:
+                return check.limits[name]
         raise KeyError(name)
 
     def __iter__(self) -> Iterator[str]:
-        ranks = {check.key: check.limit.rank for check in CHECKS.values() if check.limit}
+        ranks = {name: limit.rank for check in CHECKS.values() for name, limit in check.limits.items()}
         return iter(sorted(ranks, key=ranks.__getitem__))
 
     def __len__(self) -> int:

@@ -18,6 +18,7 @@ import numpy as np
 
 from outlast._internal.base.documents import JSON
 from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.checkers.availability.after_healing import late_recovery
 from outlast._internal.results.checkers.availability.healing import HEALED_MEANWHILE
 from outlast._internal.results.checkers.availability.rejoin import HELD_S
 from outlast._internal.results.checkers.availability.windows import fault_windows, outside
@@ -124,6 +125,12 @@ def invalidate_if_overloaded(
         return finding
     if not definition_of(finding.name).may_be_late(finding.anomalies):
         return finding
+    if late := late_recovery(finding):
+        # Only a delay after the healing explains a late recovery. The same delay also lengthened the whole outage.
+        weighed = invalidate_if_overloaded(late, lateness, faults, start_ns, history, model_s)
+        is_whole_excess = round((finding.margin or 0.0) - (late.margin or 0.0), 2) >= 0
+        if weighed.verdict is Verdict.FAIL or is_whole_excess:
+            return replace(weighed, value=finding.value, limit=finding.limit, evidence=finding.evidence)
     since_ns, until_ns = lateness.samples[0][0], lateness.samples[-1][0]
     details = finding.evidence[0].details if finding.evidence else {}
     held_s = details.get(HELD_S)

@@ -167,7 +167,7 @@ def _checks() -> list[dict[str, JSON]]:
             "meaning": limit.meaning,
             "default": limit.default,
             "about": limit.about,
-            "checkers": [check.name for check in CHECKS.values() if check.key == limit.name],
+            "checkers": [check.name for check in CHECKS.values() if limit.name in check.limits],
         }
         for limit in LIMITS.values()
     ]

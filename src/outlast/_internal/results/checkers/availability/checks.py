@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from outlast._internal.results.checkers.definition import (
@@ -50,16 +51,27 @@ _OUTAGE_S: Final = LimitDefinition(
     includes_detection=True,
     rank=4,
 )
+_AFTER_HEALING_S: Final = LimitDefinition(
+    "after_healing_s",
+    _SECONDS,
+    "the part of the longest outage that follows the healing of its faults",
+    of_writers=True,
+    includes_detection=True,
+    rank=4,
+)
 
 
 def _outage(terms: Terms) -> Checker:
     """Return the downtime checker for the workload's writes, or for its reads if it is read-only."""
-    per_fault = terms.drill.outage_per_fault
-    if terms.traits.has_unique_writes:
-        return outage.Outage(terms.workload, terms.outage_s(), per_fault=per_fault)
     checker = outage.Outage(
-        requests.REQUESTS, terms.outage_s(), always_asking=terms.traits.is_program, per_fault=per_fault
+        terms.workload,
+        terms.outage_s(),
+        per_fault=terms.drill.outage_per_fault,
+        after_healing_s=terms.limit("after_healing_s"),
     )
+    if terms.traits.has_unique_writes:
+        return checker
+    checker = replace(checker, workload=requests.REQUESTS, always_asking=terms.traits.is_program)
     return terms.on_requests(checker, "writes" if terms.traits.has_writes else "reads")
 
 
@@ -110,6 +122,7 @@ CHECKS: Final = (
         "outage",
         _outage,
         limit=_OUTAGE_S,
+        further_limits=(_AFTER_HEALING_S,),
         suits=lambda _: True,
         own_ops=True,
         title="How long was the cluster unavailable?",
@@ -124,10 +137,12 @@ CHECKS: Final = (
             terms.workload,
             terms.outage_s(),
             lasting=False,
-            required="outage_s" in terms.drill.checks,
+            required="outage_s" in terms.drill.checks or "after_healing_s" in terms.drill.checks,
             per_fault=terms.drill.outage_per_fault,
+            after_healing_s=terms.limit("after_healing_s"),
         ),
         limit=_OUTAGE_S,
+        further_limits=(_AFTER_HEALING_S,),
         own_ops=True,
         finding="outage",
         slowed=Slowed.TIMERS,

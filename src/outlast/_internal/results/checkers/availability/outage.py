@@ -10,6 +10,7 @@ import numpy as np
 
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.base.wording import rounded_seconds, seconds_beside
+from outlast._internal.results.checkers.availability.after_healing import judge_after_healing
 from outlast._internal.results.checkers.availability.connections import with_new_connections
 from outlast._internal.results.checkers.availability.duties import paused_moments
 from outlast._internal.results.checkers.availability.healing import noting_healing
@@ -289,6 +290,7 @@ class Outage:
             the verdict ``unknown`` instead of ``pass``.
         per_fault: Whether the limit is extended if a further fault takes a member down or partitions the network
             before the cluster has recovered.
+        after_healing_s: The limit on the part of the longest outage that follows the healing, or None.
     """
 
     workload: str = "append"
@@ -297,6 +299,7 @@ class Outage:
     always_asking: bool = False
     required: bool = False
     per_fault: bool = False
+    after_healing_s: float | None = None
 
     name: ClassVar[str] = "outage"
 
@@ -308,8 +311,12 @@ class Outage:
         no final read to show which acknowledged writes survived.
         """
         if self.per_fault and self.limit is not None:
-            return judged_per_fault(self._against, history, self.limit)
-        return self._against(history, self.limit)
+            finding = judged_per_fault(self._against, history, self.limit)
+        else:
+            finding = self._against(history, self.limit)
+        if self.after_healing_s is None:
+            return finding
+        return judge_after_healing(finding, self._against, history, self.after_healing_s)
 
     def _against(self, history: History, limit: float | None) -> Finding:
         finding = with_new_connections(replace(self, limit=limit).of_workload(history), history, limit)

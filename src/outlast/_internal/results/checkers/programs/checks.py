@@ -51,8 +51,9 @@ CHECKS: Final = (
             terms.workload,
             terms.outage_s(),
             lasting=False,
-            required="outage_s" in terms.drill.checks,
+            required="outage_s" in terms.drill.checks or "after_healing_s" in terms.drill.checks,
             per_fault=terms.drill.outage_per_fault,
+            after_healing_s=terms.limit("after_healing_s"),
         ),
     ),
     CheckDefinition(
