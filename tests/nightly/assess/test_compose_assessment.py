@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import shlex
-import shutil
 import subprocess
 from pathlib import Path
 from typing import Any
 
 import pytest
 from checkout import CHECKOUT
-from daemon import need_base_image
 from program import Done, outlast
+from server_image import enter_project
 from waiting import until
 
 from outlast._internal.lab.hosts.docker.compose import program
@@ -23,8 +22,7 @@ PROJECT = CHECKOUT / "tests/support/stacks" / "scratch-patroni"
 
 @pytest.fixture(autouse=True)
 def _in_the_project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    need_base_image()
-    monkeypatch.chdir(shutil.copytree(PROJECT, tmp_path / "shop"))
+    enter_project(PROJECT, tmp_path / "shop", monkeypatch)
 
 
 def assess(*options: str) -> Done:

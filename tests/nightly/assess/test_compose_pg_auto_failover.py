@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import shutil
 import subprocess
 from pathlib import Path
 
 import pytest
 from checkout import CHECKOUT
-from daemon import need_base_image
 from program import Done, outlast
+from server_image import enter_project
 
 from outlast._internal.lab.hosts.docker.compose import program
 
@@ -20,8 +19,7 @@ PROJECT = CHECKOUT / "tests/support/stacks/scratch-pg-auto-failover"
 
 @pytest.fixture(autouse=True)
 def _in_the_project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    need_base_image()
-    monkeypatch.chdir(shutil.copytree(PROJECT, tmp_path / "clinic"))
+    enter_project(PROJECT, tmp_path / "clinic", monkeypatch)
 
 
 def assess(*options: str) -> Done:
