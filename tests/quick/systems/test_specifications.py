@@ -6,11 +6,13 @@ import json
 from pathlib import Path
 from types import SimpleNamespace
 from typing import cast
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
 from outlast._internal.base.config import load_cluster
 from outlast._internal.base.errors import ClusterError, ConfigError, UnavailableError
+from outlast._internal.drill.run.request import RunRequest
 from outlast._internal.lab.hosts.base import Completed, Host
 from outlast._internal.postgres.builds.install import NEEDED, PostgresInstall
 from outlast._internal.systems.pg_auto_failover.pgaf.autoctl import (
@@ -22,6 +24,7 @@ from outlast._internal.systems.pg_auto_failover.pgaf.autoctl import (
 from outlast._internal.systems.pg_auto_failover.pgaf.image import PgafImage
 from outlast._internal.systems.pg_auto_failover.pgaf.interpreter import Interpreter
 from outlast._internal.systems.pg_auto_failover.pgaf.language import PgafFile, load_pgaf
+from outlast._internal.systems.pg_auto_failover.pgaf.runner import PgafRun
 from outlast._internal.systems.pg_auto_failover.pgaf.service import PgafService
 
 
@@ -170,6 +173,18 @@ async def test_each_assertion_can_fail(
     file = load(tmp_path, f"{command % true}\n{command % false}", "a b c worker group 1")
     with pytest.raises(ClusterError, match=r"^line 4"):
         await Interpreter(scripted(file), print).run(file.steps[0][1])
+
+
+async def test_a_repeated_deadlock_stays_in_the_findings(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name in ("bring_up", "_poll_monitor"):
+        monkeypatch.setattr(Interpreter, name, AsyncMock())
+    monkeypatch.setattr(Interpreter, "_query", AsyncMock(side_effect=[ClusterError("DeadLockReport"), ""]))
+    file = load(tmp_path, "perform failover")
+    findings = await PgafRun._steps(Mock(_file=file), scripted(file), RunRequest(1))
+    assert {finding.verdict.value for finding in findings} == {"pass"}
+    assert "DeadLockReport" in findings[-1].summary
 
 
 async def test_a_program_that_fails_is_quoted_with_its_first_error(tmp_path: Path) -> None:

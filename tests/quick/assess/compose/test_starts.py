@@ -14,6 +14,13 @@ async def test_a_repeated_start_leaves_a_warning():
     assert starts.warnings == ["a copy failed on empty volumes, and was started again: db1 exited"]
 
 
+async def test_the_last_error_lists_the_earlier_attempts():
+    errors = [ClusterError(f"db{number} exited") for number in (1, 2, 3)]
+    with pytest.raises(ClusterError) as caught:
+        await RepeatedStarts(print).run(AsyncMock(side_effect=errors), "a copy")
+    assert all(name in caught.value.message for name in ("db1", "db2", "db3"))
+
+
 @pytest.mark.parametrize(("error", "attempts"), [(ClusterError, 3), (ConfigError, 1)])
 async def test_a_broken_project_still_fails(error, attempts):
     start = AsyncMock(side_effect=error("broken"))

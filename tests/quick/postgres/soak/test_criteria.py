@@ -8,6 +8,7 @@ import re
 from dataclasses import replace
 from pathlib import Path
 from typing import cast
+from unittest.mock import AsyncMock, Mock
 
 import numpy as np
 import pytest
@@ -15,6 +16,7 @@ from histories import s
 
 from outlast._internal.base.config import load_cluster
 from outlast._internal.base.config.cluster import NodeSpec
+from outlast._internal.base.errors import ClusterError
 from outlast._internal.lab.interfaces.base import Cluster, ClusterView, NodeView, Role
 from outlast._internal.postgres.soak.cost import cost_figures
 from outlast._internal.postgres.soak.figures import (
@@ -31,7 +33,7 @@ from outlast._internal.postgres.soak.plan import SoakTimes
 from outlast._internal.postgres.soak.rotation import Rotation
 from outlast._internal.postgres.soak.row_checker import RowsAsAcked
 from outlast._internal.postgres.soak.summary import figure_lines, role_words
-from outlast._internal.postgres.soak.validation import Counts, Validation, not_healthy
+from outlast._internal.postgres.soak.validation import Counts, Validation, Validator, not_healthy
 from outlast._internal.postgres.workloads.soak_rows import INSERT, ROWS, UPDATE
 from outlast._internal.results.checkers.availability.promotions import Promotions, UnplannedPromotions
 from outlast._internal.results.checkers.availability.replay_lag import ReplayLag
@@ -351,6 +353,44 @@ def test_a_failover_is_timed_from_its_request(tmp_path: Path) -> None:
     (told,) = failover_figures(history(faults=(record,)))
     assert told.at_s == round((record.at_ns - s(0)) / 1e9, 3)
     assert told.promoted_s == record.params["promoted_s"]
+
+
+async def test_a_refused_promotion_stays_listed(tmp_path, monkeypatch, virtual_clock):
+    cluster = SimulatedCluster(load_cluster("patroni"), tmp_path)
+    failover = cluster.failover
+
+    async def refuse_once(_target):
+        monkeypatch.setattr(cluster, "failover", failover)
+        raise ClusterError("no good candidates")
+
+    monkeypatch.setattr(cluster, "failover", refuse_once)
+    record = await Rotation(cast(Cluster, cluster), print, print).turn(cluster.spec.nodes[1].name, s(3))
+    assert record.effective
+    assert "no good candidates" in criteria(Counted(SoakTimes(), 3, [], (), 0, 1.0, ""), [record])[-1].summary
+
+
+@pytest.mark.parametrize(("unseen", "verdict"), [((), "pass"), (("n2: timeout",), "fail")])
+async def test_a_mismatch_stays_listed_and_counts_unless_a_repeat_checks_it(
+    unseen, verdict, monkeypatch, virtual_clock
+):
+    first = replace(EQUAL, wrong=("row 7 is missing",), ill=("n2",))
+    repeat = replace(EQUAL, unseen=unseen)
+    monkeypatch.setattr(Validator, "_probe_nodes", AsyncMock(side_effect=[first, repeat, repeat]))
+    found = counted(validations=[(20.0, await Validator(Mock(), Mock()).look())])
+    assert found["validations_unequal"].verdict == verdict
+    assert found["nodes_healthy"].verdict == "fail"
+    assert "row 7 is missing" in found["repeated_steps"].summary
+
+
+@pytest.mark.parametrize(("row", "is_ok"), [((7, 7, 1, 9), True), ((7, 7, 9, 1), False)])
+async def test_no_repeat_clears_a_difference_in_immutable_columns(row, is_ok, monkeypatch, virtual_clock):
+    async def probe(validator):
+        return replace(EQUAL, wrong=tuple(await validator._rows_apart("n2", "n1", {})))
+
+    sound = [(7, 7, 1, 1)]
+    monkeypatch.setattr(Validator, "_ask", AsyncMock(side_effect=[[row], sound, sound, sound]))
+    monkeypatch.setattr(Validator, "_probe_nodes", probe)
+    assert (await Validator(Mock(), Mock()).look()).ok is is_ok
 
 
 def test_the_summary_shows_actual_roles_instead_of_the_presets() -> None:

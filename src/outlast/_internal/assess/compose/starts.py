@@ -27,19 +27,22 @@ class RepeatedStarts:
         self.warnings: list[str] = []
 
     async def run(self, start: Callable[[], Awaitable[T]], what: str) -> T:
-        """Return the result of ``start``, or raise its last error."""
-        began_ns, attempt = now_ns(), 1
+        """Return the result of ``start``, or raise its last error, extended by the earlier ones."""
+        began_ns = now_ns()
+        reasons: list[str] = []
         while True:
             try:
                 result = await start()
             except (ClusterError, ConfigError) as error:
                 is_quick = isinstance(error, ClusterError) and seconds_between(began_ns, now_ns()) < _QUICK_S
-                if attempt == _ATTEMPTS or not (self._has_started or is_quick):
+                if len(reasons) + 1 == _ATTEMPTS or not (self._has_started or is_quick):
+                    for number, reason in enumerate(reasons, start=1):
+                        error.message += f"\nAttempt {number} had failed too: {reason}"
                     raise
                 reason = shorten(error.message, _REASON_MAX)
                 self.warnings.append(f"{what} failed on empty volumes, and was started again: {reason}")
                 self._progress(self.warnings[-1])
-                attempt += 1
+                reasons.append(reason)
             else:
                 self._has_started = True
                 return result

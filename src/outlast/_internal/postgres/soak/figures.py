@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 
 from outlast._internal.base.documents import JSON
 from outlast._internal.base.units import NS_PER_S
+from outlast._internal.base.wording import plural
 from outlast._internal.postgres.soak.cost import CostFigures
 from outlast._internal.postgres.soak.plan import SoakTimes
 from outlast._internal.postgres.soak.validation import Validation
@@ -22,6 +23,7 @@ from outlast._internal.results.checkers.availability.windows import fault_window
 from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
 from outlast._internal.results.checkers.durability.writes import seconds_in
 from outlast._internal.results.checkers.values import acked
+from outlast._internal.results.history.attempts import REPEATED_STEPS_CHECK
 from outlast._internal.results.history.history import FaultRecord, History
 from outlast._internal.results.history.op import Outcome
 
@@ -42,6 +44,7 @@ class Counted:
         readers_ns: When the read load started, or 0 if it never did.
         ran_s: How long the workload ran.
         ended: Why the soak ended early, or "".
+        passed_final: The final comparison, if it passed. It does not make up for a missed validation.
     """
 
     times: SoakTimes
@@ -51,6 +54,7 @@ class Counted:
     readers_ns: int
     ran_s: float
     ended: str
+    passed_final: tuple[float, Validation] | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,6 +71,7 @@ class FailoverFigures:
             next. A write that was acknowledged but later lost does not count as successful.
         catch_up_s: The time until every node had caught up with the new primary.
         connect_outage_s: The longest time in which new connections failed.
+        refusals: The errors of the requests that were repeated, or "".
     """
 
     at_s: float
@@ -78,6 +83,7 @@ class FailoverFigures:
     catch_up_s: float | None
     evidence: str
     connect_outage_s: float | None = None
+    refusals: str = ""
 
     def to_document(self) -> dict[str, JSON]:
         return {
@@ -90,6 +96,7 @@ class FailoverFigures:
             "connect_outage_s": self.connect_outage_s,
             "catch_up_s": self.catch_up_s,
             "evidence": self.evidence,
+            "refusals": self.refusals,
         }
 
 
@@ -174,6 +181,7 @@ def failover_figures(history: History) -> tuple[FailoverFigures, ...]:
                 if caught_up_ns is None
                 else round((caught_up_ns - fault.started_ns) / NS_PER_S, 3),
                 evidence=fault.evidence,
+                refusals=str(fault.params.get("refusals", "")),
                 connect_outage_s=None if connect_gap is None else round(connect_gap.seconds, 3),
             )
         )
@@ -261,9 +269,32 @@ def criteria(counted: Counted, faults: Sequence[FaultRecord]) -> list[Finding]:
             limit=0,
             evidence=tuple(evidence[:EVIDENCE_MAX]),
         ),
+        *_first_attempts(counted, faults),
         # An interruption gets a finding of its own, although run_time_s fails too. A run_time_s failure can be
         # excused if the machine was overloaded, but a run that the user interrupted must still fail.
         *([Finding("ended_early", Verdict.FAIL, INTERRUPTED)] if counted.ended == INTERRUPTED else []),
+    ]
+
+
+def _first_attempts(counted: Counted, faults: Sequence[FaultRecord]) -> list[Finding]:
+    """Return a finding that lists what each repeated step saw at first, if any step was repeated."""
+    validations = list(counted.validations)
+    if counted.passed_final is not None:
+        validations.append(counted.passed_final)
+    seen = []
+    for at_s, validation in validations:
+        if validation.earlier:
+            seen.append(f"the validation at {at_s:.0f} s first saw: {'; '.join(validation.earlier)}")
+    for fault in faults:
+        if "refusals" in fault.params:
+            seen.append(f"the promotion of {fault.params['to']} first failed: {fault.params['refusals']}")
+    if not seen:
+        return []
+    summary = f"{plural(len(seen), 'step was', 'steps were')} repeated; {seen[0]}"
+    return [
+        Finding(
+            REPEATED_STEPS_CHECK, Verdict.PASS, summary, value=len(seen), evidence=tuple(map(Evidence, seen))
+        )
     ]
 
 
@@ -287,6 +318,7 @@ def validation_document(at_s: float, look: Validation) -> dict[str, JSON]:
         "took_s": round(look.took_s, 3),
         "wrong": list(look.wrong),
         "unseen": list(look.unseen),
+        "earlier": list(look.earlier),
         "nodes": [
             {"name": name, "total": None, "inserts": None, "updates": None, "deletes": None}
             if counts is None

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import ClusterError, OutlastError
 from outlast._internal.base.timeout_scaling import scaled_deadline_ns
 from outlast._internal.lab.clusters.shown_view import patient_view
@@ -73,18 +74,21 @@ class Rotation:
         """Promote ``target``, and wait until every node has caught up with it. Errors are returned in the record.
 
         If the manager rejects the request, the request is tried up to ``TRIES`` times in all within ``MOVE_S``,
-        because the manager may still be busy with the previous failover.
+        because the manager may still be busy with the previous failover. The record lists each refusal.
         """
         cluster = self.cluster
         assert isinstance(cluster, Switchable)
         old = (await patient_view(cluster)).primary
-        params = {"to": target, "from": old}
+        params: dict[str, JSON] = {"to": target, "from": old}
+        refusals: list[str] = []
         started = now_ns()
 
         def record(led_ns: int | None, healed: int | None, bit: bool, evidence: str) -> FaultRecord:
             # Record the time of the request as both the start and the end of the injection. ``promoted_s`` holds
             # the time from the request to the promotion.
             led = {} if led_ns is None else {"promoted_s": round(seconds_between(started, led_ns), 3)}
+            if refusals:
+                params["refusals"] = "; ".join(refusals)
             return FaultRecord(
                 FAULT, (target,), planned_ns, started, started, healed, bit, evidence, {**params, **led}
             )
@@ -94,7 +98,7 @@ class Rotation:
             self.say(f"Promoting {target} to primary...", "FAILOVER")
             started = now_ns()
             if old != target:
-                target = params["to"] = await self._move(cluster, target)
+                target = params["to"] = await self._move(cluster, target, refusals.append)
             promoted = now_ns()
             primary = await self._known_primary()
         except OutlastError as error:
@@ -125,7 +129,7 @@ class Rotation:
         await wait_for(unmet, MOVE_S, "the new primary to answer")
         return primary
 
-    async def _move(self, cluster: Switchable, target: str) -> str:
+    async def _move(self, cluster: Switchable, target: str, list_refusal: Callable[[str], None]) -> str:
         """Request the promotion, with retries, and return the node that should now be the primary."""
         deadline = scaled_deadline_ns(MOVE_S)
         for number in range(1, TRIES + 1):
@@ -136,6 +140,7 @@ class Rotation:
             except ClusterError as error:
                 if number == TRIES or now_ns() > deadline:
                     raise
+                list_refusal(error.message)
                 self.say(f"{target} has not been promoted yet: {error.message}", "WARNING")
                 await asyncio.sleep(AGAIN_S)
             else:

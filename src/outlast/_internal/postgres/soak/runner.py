@@ -115,6 +115,7 @@ class Director(RunDriver):
         self._targets: Sequence[str] = ()
         self._faults: list[FaultRecord] = []
         self._looks: list[tuple[float, Validation]] = []
+        self._passed_final: tuple[float, Validation] | None = None
         self._start_ns = 0
         self._readers_ns = 0
         self._first_primary = ""
@@ -207,6 +208,7 @@ class Director(RunDriver):
             self._readers_ns,
             seconds_between(record.start_ns, record.end_ns),
             self._ended,
+            self._passed_final,
         )
         return record, lambda history: self._more(history, counted)
 
@@ -265,7 +267,9 @@ class Director(RunDriver):
             look = await self._validator.look()
         finally:
             await self._validator.close()
-        if not look.ok:
+        if look.ok:
+            self._passed_final = (at_s, look)
+        else:
             self._report(at_s, look)
 
     def _report(self, at_s: float, look: Validation) -> None:
@@ -279,6 +283,8 @@ class Director(RunDriver):
             self._diary.node(node_line(name, shown))
         for finding in (*look.wrong, *look.unseen):
             say(f"⚠ {finding}", "WARNING")
+        for finding in look.earlier:
+            say(f"⚠ An earlier attempt saw: {finding}", "WARNING")
         say("--- END REPORT ---", "REPORT")
         totals = [counts.total if counts else None for counts in look.nodes.values()]
         total = next(

@@ -6,8 +6,9 @@ U have been updated and will not change again, so all of their columns are compa
 only the immutable columns are compared. Each node is queried once it has replayed the primary's WAL position at
 that moment, which costs one table scan on each node.
 
-An insert or update whose client was disconnected can still commit below the marks. A difference therefore
-counts only if it persists when the validation is repeated with new marks.
+An insert or update whose client was disconnected can still commit below the marks. A difference that this can
+explain is therefore only listed, if a repeat with new marks finds every node right. It cannot explain a damaged page,
+or a row whose immutable columns differ.
 
 Agreement between the nodes is not enough, because a row that is altered on the primary is altered on all of
 them. Each validation therefore also compares the primary's rows with the writes acknowledged so far (see
@@ -69,6 +70,8 @@ _ROWS: Final = (
     f"SELECT id, {NUMBER_SQL}, {FIXED_HASH}, CASE WHEN id <= {{updated}} THEN {STATE_HASH} ELSE 0 END "
     f"FROM {TABLE} AS t WHERE id <= {{newest}}"
 )
+_IMMUTABLE: Final = slice(2)
+"""The columns of ``_ROWS``, after the ID, that no update changes."""
 _WHOLE_ROWS: Final = (
     f"SELECT t.id, {NUMBER_SQL}, {FIXED_HASH}, {STATE_HASH}, {UPDATED_US_SQL} "
     f"FROM {TABLE} AS t WHERE id <= {{newest}} ORDER BY id"
@@ -103,6 +106,7 @@ class Validation:
         ill: The nodes that are unhealthy.
         took_s: The duration of the last attempt, from querying the primary for its newest rows to receiving the
             last node's counts.
+        earlier: What the attempts before the last one saw.
     """
 
     primary: str | None
@@ -111,6 +115,7 @@ class Validation:
     unseen: tuple[str, ...] = ()
     ill: tuple[str, ...] = ()
     took_s: float = 0.0
+    earlier: tuple[str, ...] = ()
 
     @property
     def healthy(self) -> int:
@@ -126,6 +131,16 @@ class Validation:
     def ok(self) -> bool:
         """Whether every node responded, and all have exactly the acknowledged rows."""
         return self.is_compared and not self.wrong
+
+
+def _with_repeat(first: Validation, repeat: Validation) -> Validation:
+    """Combine two attempts. An unhealthy node counts, and so does a mismatch that the repeat could not check."""
+    return replace(
+        repeat,
+        wrong=repeat.wrong if repeat.is_compared else first.wrong,
+        ill=tuple(dict.fromkeys((*first.ill, *repeat.ill))),
+        earlier=tuple(dict.fromkeys((*first.earlier, *first.wrong, *first.unseen))),
+    )
 
 
 def not_healthy(view: ClusterView, names: Iterable[str]) -> tuple[str, ...]:
@@ -150,18 +165,20 @@ class Validator:
     cluster: Cluster
     acked: Acked
     _connections: dict[str, Connection] = field(default_factory=dict)
+    _has_seen_damage: bool = False
 
     async def look(self) -> Validation:
-        """Validate the nodes, and make up to ``TRIES`` attempts before reporting a problem.
+        """Validate the nodes, and make up to ``TRIES`` attempts unless one finds damaged data.
 
         Every query has a timeout.
         """
+        self._has_seen_damage = False
         validation = await self._probe_nodes()
         for _ in range(TRIES - 1):
-            if validation.ok:
+            if validation.ok or self._has_seen_damage:
                 break
             await asyncio.sleep(AGAIN_S)
-            validation = await self._probe_nodes()
+            validation = _with_repeat(validation, await self._probe_nodes())
         return validation
 
     async def close(self) -> None:
@@ -193,6 +210,7 @@ class Validator:
         for name, answer in zip(names, answers, strict=True):
             nodes[name] = answer if isinstance(answer, Counts) else None
             if isinstance(answer, psycopg.errors.DataCorrupted):
+                self._has_seen_damage = True
                 wrong.append(await self._trouble(name, view.primary, answer))
                 wrong += await self._in_damage(name, view.primary, place)
             elif isinstance(answer, BaseException):
@@ -298,6 +316,8 @@ class Validator:
             {row[0]: row[1:] for row in await self._ask(node, _at(_ROWS, place))} for node in (name, like)
         ]
         ids = sorted(key for key in mine.keys() | theirs.keys() if mine.get(key) != theirs.get(key))
+        if any(mine[key][_IMMUTABLE] != theirs[key][_IMMUTABLE] for key in mine.keys() & theirs.keys()):
+            self._has_seen_damage = True
         said = [_row_words(key, name, like, mine, theirs) for key in ids[:NAMED_MAX]]
         return said + ([f"and {len(ids) - NAMED_MAX} more rows on {name}"] if len(ids) > NAMED_MAX else [])
 

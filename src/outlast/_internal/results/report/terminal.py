@@ -15,6 +15,7 @@ from rich.console import Console
 from outlast._internal.base.wording import plural
 from outlast._internal.results.checkers.base import Verdict
 from outlast._internal.results.checkers.lab_differences import DIFFERENCES_CHECK
+from outlast._internal.results.history.attempts import REPEATED_STEPS_CHECK
 from outlast._internal.results.history.features import ALREADY_BROKEN, STILL_WORKS
 from outlast._internal.results.report.lab_differences import add_differences
 from outlast._internal.results.report.lines import VERDICT_STYLES, Lines, Span
@@ -102,6 +103,7 @@ def print_brief(console: Console, member: MemberReport) -> None:
     out.prose(title, lead=(f"{member.verdict.upper()}  ", VERDICT_STYLES[member.verdict]))
     out.field("Warning", member.postgresql.warning or "", "bold yellow")
     out.field("Warning", run.fast_forward_note if run else "", "bold yellow")
+    _fields(out, "Warning", [check.summary for check in member.checks if check.name == REPEATED_STEPS_CHECK])
     out.field("Outcome", member.expectation.outcome if member.expectation else "")
     if run is not None:
         _fields(out, "Operator action", operator_lines(run))

@@ -75,12 +75,17 @@ class KeeperState:
 
 
 class Interpreter:
-    """Runs ``.pgaf`` commands on the test's services, and logs each command through the ``say`` callback."""
+    """Runs ``.pgaf`` commands on the test's services, and logs each command through the ``say`` callback.
+
+    Attributes:
+        deadlocks: A description of each call that deadlocked on the monitor and was repeated.
+    """
 
     def __init__(self, services: Mapping[str, PgafService], say: Callable[[str], None]) -> None:
         self._services, self._say = services, say
         self._monitor = MONITOR
         self._output = self._first = ""
+        self.deadlocks: list[str] = []
         self._late: list[str] = []
         self._nodes: list[KeeperState] = []
         self._events: list[KeeperState] = []
@@ -216,6 +221,8 @@ class Interpreter:
             except ClusterError as error:
                 if "DeadLockReport" not in error.message:
                     raise
+                self.deadlocks.append(f"{sql} deadlocked on the monitor, and was repeated: {error.message}")
+                self._say(self.deadlocks[-1])
             else:
                 return
         await self._query(sql)

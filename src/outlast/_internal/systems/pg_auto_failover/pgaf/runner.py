@@ -26,6 +26,7 @@ from outlast._internal.lab.hosts.runtimes import LabPlan
 from outlast._internal.lab.interfaces.builds import build_folders
 from outlast._internal.results.checkers.base import Finding, Verdict
 from outlast._internal.results.checkers.overload import too_busy
+from outlast._internal.results.history.attempts import REPEATED_STEPS_CHECK
 from outlast._internal.results.report.suite_report import CodeCheckReport
 from outlast._internal.systems.pg_auto_failover import keeper
 from outlast._internal.systems.pg_auto_failover.pgaf.image import PgafImage
@@ -97,6 +98,8 @@ class PgafRun:
             findings.append(replace(finding, name=name, elapsed_s=round(seconds_between(began, now_ns()), 3)))
             if finding.verdict is not Verdict.PASS:
                 break
+        if interpreter.deadlocks:
+            findings.append(Finding(REPEATED_STEPS_CHECK, Verdict.PASS, "; ".join(interpreter.deadlocks)))
         return findings
 
 
