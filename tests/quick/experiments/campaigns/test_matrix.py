@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
+from contextlib import nullcontext
 from pathlib import Path
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from reports import run_of
@@ -96,6 +99,21 @@ async def test_only_an_error_of_the_cluster_fails_a_cell(
     report = await run_matrix(plan, RunRequest(1, new_folder=lambda _name: tmp_path))
     assert [(one.verdict, one.reason) for one in report.cells] == [(verdict, "it ended")]
     assert report.complete
+
+
+@pytest.mark.parametrize(("seen", "verdict"), [("pass", "unknown"), ("fail", "fail")])
+@pytest.mark.parametrize("runs", [1, 2])
+async def test_an_interrupted_matrix_keeps_a_failure_and_never_passes(
+    seen, verdict, runs, tmp_path, monkeypatch
+):
+    results = [Mock(report=lambda: run_of("x", seen)), asyncio.CancelledError]
+    monkeypatch.setattr(matrices, "run_drill", AsyncMock(side_effect=results))
+    monkeypatch.setattr(matrices, "prepare_drill", Mock())
+    monkeypatch.setattr(RunRequest, "cluster", Mock(return_value=nullcontext()))
+    plan = MatrixPlan(["patroni"], ["fast", "default"], ["switchover"], runs)
+    report = await run_matrix(plan, RunRequest(1, new_folder=lambda _name: tmp_path))
+    assert (report.verdict, report.complete) == (verdict, False)
+    assert load_matrix(tmp_path)["verdict"] == verdict
 
 
 async def test_an_expired_token_makes_a_cell_invalid(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

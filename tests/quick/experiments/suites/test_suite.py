@@ -72,8 +72,8 @@ async def test_an_interrupted_suite_reports_its_partial_results(tmp_path: Path) 
     ):
         running = asyncio.create_task(run_suite(Suite("x", "X", None, (), checks), request, shown.append))
         report = await running
-    assert [member.to_document()["verdict"] for member in shown] == ["pass", "fail", "skipped"]
-    assert report.verdict == "fail"
+    assert [member.to_document()["verdict"] for member in shown] == ["pass", "unknown", "skipped"]
+    assert report.verdict == "unknown"
     assert report.ended == "ended early: interrupted during b"
     assert (report.ran, report.skipped) == (2, 1)
     assert "interrupted before it finished" in junit(shown)

@@ -19,6 +19,7 @@ _KINDS: Final = {
     "assessment.json": "is an assessment, not a single run",
     "campaign.json": "is a campaign, not a single run",
     "matrix.json": "is a matrix, not a single run",
+    "suite.json": "is a suite, not a single run",
     "live.json": "has not finished",
 }
 """The files whose presence marks a directory as a stored result.

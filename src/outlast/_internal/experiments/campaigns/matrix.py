@@ -3,8 +3,8 @@
 Each cell's downtime is compared with the downtime that the cluster manager's settings allow (the outage model). The
 runs are executed one at a time in this process, cell after cell. Each run of a cell has its own seed and keeps its
 directory of results (its store). A run gets a fresh lab unless its cell names an existing one. An unusable cell is
-skipped, and the reason is recorded. The file matrix.json is written after every cell, so the results so far survive
-an interruption.
+skipped, and the reason is recorded. The file matrix.json is written after every run, so the results so far survive
+an interruption. An unfinished cell or matrix is at best unknown.
 
     matrix.json  {"format": "outlast-matrix", "version": 1, "document": {
       "matrix": name, "verdict", "complete": whether all cells have finished,
@@ -26,6 +26,7 @@ that meets an unexpected obstacle, such as an expired token, as invalid. In each
 
 from __future__ import annotations
 
+import asyncio
 import statistics
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
@@ -36,6 +37,7 @@ from outlast._internal.base.config import ClusterSpec, DrillSpec, check_targets
 from outlast._internal.base.config.loader import load_drill_to_run
 from outlast._internal.base.errors import ClusterError, ConfigError, HostError, OutlastError, UnavailableError
 from outlast._internal.base.extras import MissingExtraError
+from outlast._internal.base.interruption import accept_interruption
 from outlast._internal.base.secrets import redacted_command
 from outlast._internal.drill.run.aborted_runs import error_finding
 from outlast._internal.drill.run.drill import run_drill
@@ -92,8 +94,10 @@ class _Cell:
     runs: list[RunReport] = field(default_factory=list)
     errors: list[OutlastError] = field(default_factory=list)
 
-    def report(self) -> CellReport:
+    def report(self, *, is_finished: bool) -> CellReport:
         verdicts = [run.verdict for run in self.runs]
+        if not is_finished:
+            verdicts.append(Verdict.UNKNOWN)
         reason = None
         for error in self.errors:
             reason = error.reason if isinstance(error, MissingExtraError) else error.message
@@ -110,7 +114,7 @@ class _Cell:
 
 
 class _Matrix(CampaignRows):
-    """Executes the runs of a matrix and collects their results. It saves the matrix after each finished cell."""
+    """Executes the runs of a matrix and collects their results. It saves the matrix after each run."""
 
     places = 1
 
@@ -123,6 +127,7 @@ class _Matrix(CampaignRows):
     ) -> None:
         self._cells = {f"{number}/{len(cells)}": cell for number, cell in enumerate(cells, start=1)}
         self._began, self._shown, self._folder = now_ns(), shown, request.new_folder("matrix")
+        self._finished: set[str] = set()
         names = tuple(dict.fromkeys(cell.drill.name for cell in cells))
         self.report = MatrixReport(
             matrix=self._folder.name,
@@ -160,37 +165,53 @@ class _Matrix(CampaignRows):
             planned, spec = plan_requested(cell.drill, request)
             async with request.cluster(spec, f"matrix-{cell.drill.name}"[:37]) as cluster:
                 result = await run_drill(cluster, prepare_drill(planned, cluster), request)
+                cell.runs.append(result.report())  # now, because the lab's removal may fail or be interrupted
         except (UnavailableError, ClusterError, HostError) as error:
             cell.errors.append(error)
             is_skippable = isinstance(error, UnavailableError) and error.is_skippable
             return RunEnd(error.exit_code, {"error": {"message": error.message, "skippable": is_skippable}})
-        cell.runs.append(result.report())
         return RunEnd(0, cell.runs[-1].to_document())
 
     def add(self, run: CampaignRun) -> None:
-        """Record the result of a run. If that finishes its cell, show the cell and save the matrix."""
+        """Save the result of a run, and show its cell if that has finished."""
         super().add(run)
-        if run.verdict != SKIPPED and run.number + 1 < self.report.runs:
-            return
-        cell = self._cells[run.settings]
-        done = (*self.report.cells, cell.report())
-        ran = [Verdict(result.verdict) for result in done if result.verdict != SKIPPED]
+        if run.verdict == SKIPPED or run.number + 1 == self.report.runs:
+            self._finished.add(run.settings)
+        self._save()
+        if run.settings in self._finished:
+            self._shown(self.report.cells[-1])
+
+    def close(self) -> None:
+        """Save what an interrupted run has shown."""
+        if not self.report.complete:
+            self._save()
+
+    def _save(self) -> None:
+        cells: list[CellReport] = []
+        runs: list[RunReport] = []
+        for key, cell in self._cells.items():
+            if cell.runs or cell.errors:
+                cells.append(cell.report(is_finished=key in self._finished))
+                runs += cell.runs
+        verdicts = [Verdict(result.verdict) for result in cells if result.verdict != SKIPPED]
+        is_complete = len(self._finished) == len(self._cells)
+        if not is_complete:
+            verdicts.append(Verdict.UNKNOWN)
         self.report = replace(
             self.report,
-            verdict=(worst(ran) if ran else Verdict.INVALID).value,
-            complete=len(done) == len(self._cells),
+            verdict=(worst(verdicts) if verdicts else Verdict.INVALID).value,
+            complete=is_complete,
             duration_s=round(seconds_between(self._began, now_ns()), 3),
-            cells=done,
-            drills=[*self.report.drills, *(report.to_document() for report in cell.runs)],
+            cells=tuple(cells),
+            drills=[run.to_document() for run in runs],
         )
-        self._shown(done[-1])
         save_matrix(self._folder, self.report.to_document())
 
 
 async def run_matrix(
     plan: MatrixPlan, request: RunRequest, shown: Callable[[CellReport], None] = lambda _cell: None
 ) -> MatrixReport:
-    """Run all cells and return the report.
+    """Run all cells and return the report. If the task is cancelled, return the results so far, if there are any.
 
     Args:
         shown: Receives each cell as soon as it has finished.
@@ -210,7 +231,14 @@ async def run_matrix(
         _check_some([cell for cell in cells if cell.name == name], check_targets)
     _check_some(cells, check_fast_forward)
     matrix = _Matrix(plan, cells, request, shown)
-    await Campaign(matrix, matrix, Until(plan.runs), lambda _text: None, round_runs=plan.runs, tries=1).run()
+    try:
+        await Campaign(
+            matrix, matrix, Until(plan.runs), lambda _text: None, round_runs=plan.runs, tries=1
+        ).run()
+    except asyncio.CancelledError:
+        if not matrix.report.cells:
+            raise
+        accept_interruption()
     return matrix.report
 
 

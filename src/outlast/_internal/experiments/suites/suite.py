@@ -4,8 +4,8 @@ The tests run in this order: checks (Python functions), drills, and cases (drill
 
 The suite continues whatever happens in a test. If a test runs and does not pass, its results are stored. A drill that
 finds a known weakness of the system passes, and reports what it found. A test that needs a missing capability, fault
-or privilege is skipped with that reason, usually before its lab starts. The verdict is the worst of the tests that
-ran, or ``invalid`` if none ran.
+or privilege is skipped with that reason, usually before its lab starts. Each result goes to the suite's journal before
+it is shown, and ``judge_suite`` gives the verdict.
 
 Tests that need the same cluster share one lab, until a test does not pass or leaves the lab unhealthy. With
 ``--lab``, all tests run on that lab.
@@ -32,6 +32,11 @@ from outlast._internal.base.config.imported import with_replacements
 from outlast._internal.base.config.loader import load_drill_to_run
 from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.base.extras import MissingExtraError
+from outlast._internal.base.interruption import (
+    accept_interruption,
+    finish_despite_interruption,
+    postpone_interruption,
+)
 from outlast._internal.base.registry import default_system
 from outlast._internal.base.secrets import redacted_command
 from outlast._internal.drill.run.aborted_runs import Unjudged, code_report, error_finding
@@ -71,11 +76,20 @@ from outlast._internal.lab.interfaces.service import SERVICES, with_kinds
 from outlast._internal.lab.interfaces.supervisor import require_lab_tasks
 from outlast._internal.lab.interfaces.wait import wait_until_ready
 from outlast._internal.lab.routes.registry import with_route
-from outlast._internal.results.checkers.base import Finding, Verdict, worst
+from outlast._internal.results.checkers.base import Finding, Verdict
 from outlast._internal.results.checkers.overload import figures, invalidate_if_overloaded
+from outlast._internal.results.history.assessment_store import in_use
 from outlast._internal.results.history.lateness import Lateness
 from outlast._internal.results.history.store import is_stored, load_run
 from outlast._internal.results.report.run_report import RunReport, run_report
+from outlast._internal.results.report.suite_record import (
+    PlannedTest,
+    SuitePlan,
+    SuiteRecord,
+    report_suite,
+    start_journal,
+    unfinished_tests,
+)
 from outlast._internal.results.report.suite_report import (
     CodeCheckReport,
     MemberReport,
@@ -103,8 +117,8 @@ async def run_suite(
 ) -> SuiteReport:
     """Run a suite and return its report.
 
-    If the task is cancelled, this removes the suite's labs and returns the results so far, with the verdict
-    ``fail``.
+    If the task is cancelled, this removes the suite's labs and returns the results so far. The interrupted test is
+    ``unknown``.
 
     Args:
         shown: Called with each test's report as soon as the test has ended.
@@ -122,52 +136,79 @@ async def run_suite(
     spec = members[0].spec if members and not suite.checks else _cluster(request, suite, None)
     specs = {check: _cluster_of_check(check, suite, request, spec) for check in suite.checks}
     _refuse_without_extras(list(specs.values()), members, request)
-    reports: list[MemberReport] = []
-    ended = ""
     labs = SuiteLabs(suite.name, request)
 
     async def of_member(member: _Member) -> MemberReport:
         return judged(await _drill(member, suite, labs, request), member.expected)
 
     turns = [
-        _Turn(check.name, check.title, partial(_check, check, own, suite, labs, request))
+        _Turn(check.name, check.title, own, partial(_check, check, own, suite, labs, request))
         for check, own in specs.items()
     ]
-    turns += [_Turn(member.name, member.title, partial(of_member, member)) for member in members]
-    try:
-        for turn in turns:
-            begun = now_ns()
-            try:
-                report = await turn.run() if not ended else _NOT_BEGUN(turn.name, turn.title)
-            except asyncio.CancelledError:
-                task = asyncio.current_task()
-                assert task is not None
-                task.uncancel()
-                ended = f"ended early: interrupted during {turn.name}"
-                finding = expect("ended_early", False, "interrupted before it finished")
-                report = await _code_report(turn.name, turn.title, spec, [finding], begun, labs, request)
-            reports.append(report)
-            shown(report)
-    finally:
-        await labs.drop()
+    turns += [_Turn(member.name, member.title, member.spec, partial(of_member, member)) for member in members]
+    tests = tuple(PlannedTest(turn.name, turn.title) for turn in turns)
+    plan = SuitePlan(suite.name, suite.title, spec.system, request.seed, request.replay, started, tests)
+    folder = request.new_folder(f"suite-{suite.name}")
+    journal = start_journal(folder, plan)
+    reports: list[MemberReport] = []
+
+    def show(report: MemberReport) -> None:
+        reports.append(report)
+        shown(report)
+
+    def record(report: MemberReport) -> None:
+        journal.append(SuiteRecord.of(report))
+        show(report)
+
+    with in_use(folder):  # keeps `outlast clean` away between two labs
+        ended = await _run_turns(turns, labs, request, record)
+    for test in unfinished_tests(plan, journal.records):
+        show(SkippedReport(test.name, test.title, "the suite ended before this test started"))
     if labs.trouble:
         findings = [expect("removed", False, trouble) for trouble in labs.trouble]
         title = "Every lab is removed completely"
-        reports.append(await _code_report("labs", title, spec, findings, now_ns(), labs, request))
-        shown(reports[-1])
-    ran = [report for report in reports if not isinstance(report, SkippedReport)]
-    return SuiteReport(
-        suite=suite.name,
-        title=suite.title,
-        system=", ".join(dict.fromkeys(report.system for report in ran)) or spec.system,
-        verdict=worst(report.verdict for report in ran) if ran else Verdict.INVALID,
-        ended=ended or None,
-        seed=request.seed,
-        replay=request.replay,
-        started=started,
-        duration_s=round(seconds_between(began, now_ns()), 3),
-        members=tuple(reports),
-    )
+        record(await _code_report("labs", title, spec, findings, now_ns(), labs, request))
+    duration_s = round(seconds_between(began, now_ns()), 3)
+    return replace(report_suite(plan, journal), members=tuple(reports), ended=ended, duration_s=duration_s)
+
+
+async def _run_turns(
+    turns: Sequence[_Turn], labs: SuiteLabs, request: RunRequest, record: Callable[[MemberReport], None]
+) -> str | None:
+    """Run and record each test, and remove the labs. Return why the suite ended early, or None."""
+    running: _Turn | None = None
+    begun = now_ns()
+    try:
+        for turn in turns:
+            running = turn
+            begun = now_ns()
+            report = await turn.run()
+            record(report)
+            running = None
+            await asyncio.sleep(0)  # a postponed interruption must arrive here, and not in the lab's removal
+            if _has_spoiled_lab(report):
+                await labs.drop()
+        await labs.drop()
+    except asyncio.CancelledError:
+        accept_interruption()
+        if running is None:
+            return "ended early: interrupted"
+        finding = Finding("ended_early", Verdict.UNKNOWN, "interrupted before it finished")
+        record(await _code_report(running.name, running.title, running.spec, [finding], begun, labs, request))
+        return f"ended early: interrupted during {running.name}"
+    finally:
+        await labs.drop()
+    return None
+
+
+def _has_spoiled_lab(report: MemberReport) -> bool:
+    """Return whether a test's own run did not pass, even if it was expected to fail."""
+    if isinstance(report, SkippedReport):
+        return False
+    verdict = report.verdict
+    if report.expectation is not None and report.expectation.run is not None:
+        verdict, _checks = report.expectation.run
+    return verdict is not Verdict.PASS
 
 
 def _refuse_without_extras(
@@ -187,10 +228,8 @@ class _Turn:
 
     name: str
     title: str
+    spec: ClusterSpec
     run: Callable[[], Awaitable[MemberReport]]
-
-
-_NOT_BEGUN: Final = partial(SkippedReport, reason="the suite ended before this test started")
 
 
 @dataclass(frozen=True, slots=True)
@@ -361,6 +400,13 @@ async def _drill(member: _Member, suite: Suite, labs: SuiteLabs, request: RunReq
         if cluster.spec != before:
             labs.retire()
         report: RunReport | CodeCheckReport = result.report()
+    except asyncio.CancelledError:
+        if not folders or not is_stored(folders[-1]):
+            raise
+        report = run_report(*load_run(folders[-1]), folders[-1])
+        if report.verdict is not Verdict.FAIL:
+            raise
+        postpone_interruption()
     except Exception as error:  # noqa: BLE001 - whatever a member does, the others' verdicts stand
         if isinstance(error, UnavailableError) and error.is_skippable:
             return skipped_report(name, member.title, error)
@@ -370,8 +416,6 @@ async def _drill(member: _Member, suite: Suite, labs: SuiteLabs, request: RunReq
             findings = _invalidated_by_overload([error_finding(error)], watch.lateness(), begun)
             report = await _code_report(name, member.title, member.spec, findings, begun, labs, own)
             report = replace(report, lateness=figures(watch.lateness()))
-    if report.verdict is not Verdict.PASS:
-        await labs.drop()
     return replace(report, drill=name, title=member.title)
 
 
@@ -380,6 +424,7 @@ async def _check(
 ) -> MemberReport:
     begun = now_ns()
     watch = OverloadMonitor()
+    findings: list[Finding] = []
     try:
         require_runnable(check, suite, spec, request)
         async with watch.running():
@@ -396,6 +441,10 @@ async def _check(
                 findings = list(await check.run(Stage(subject(suite, cluster), request.seed, request.say)))
             finally:
                 require_lab_tasks(cluster.lab.folder)
+    except asyncio.CancelledError:
+        if not findings:
+            raise
+        postpone_interruption()
     except Exception as error:  # noqa: BLE001 - whatever a member does, the others' verdicts stand
         if isinstance(error, UnavailableError) and error.is_skippable:
             return skipped_report(check.name, check.title, error)
@@ -403,9 +452,7 @@ async def _check(
     findings = _invalidated_by_overload(findings, watch.lateness(), begun)
     report = await _code_report(check.name, check.title, spec, findings, begun, labs, request)
     report = replace(report, lateness=figures(watch.lateness()))
-    if report.verdict is not Verdict.PASS:
-        await labs.drop()
-    elif check.settings:
+    if check.settings:
         labs.retire()
     return report
 
@@ -439,4 +486,4 @@ async def _code_report(
     request: RunRequest,
 ) -> CodeCheckReport:
     what = Unjudged(name, title, spec, request.seed, request.replay, begun, timestamp(), labs.up)
-    return await code_report(what, findings, request)
+    return await finish_despite_interruption(code_report(what, findings, request))

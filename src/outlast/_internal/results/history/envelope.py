@@ -22,7 +22,7 @@ def read_envelope(path: Path, kind: str, newest: int) -> dict[str, Any]:
 
     Args:
         path: The file.
-        kind: ``run``, ``matrix``, ``campaign`` or ``assessment``.
+        kind: ``run``, ``suite``, ``matrix``, ``campaign`` or ``assessment``.
         newest: The newest version of that format which this program reads.
 
     Raises:

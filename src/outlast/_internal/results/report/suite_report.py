@@ -70,11 +70,12 @@ MemberReport = RunReport | CodeCheckReport | SkippedReport
 
 @dataclass(frozen=True, slots=True)
 class SuiteReport:
-    """The report of a finished suite.
+    """The report of a suite.
 
     Attributes:
         ended: Why the suite ended early, or None if it did not.
         members: The results of its tests.
+        store: The directory of its plan and its journal.
     """
 
     suite: str
@@ -87,6 +88,7 @@ class SuiteReport:
     started: str
     duration_s: float
     members: tuple[MemberReport, ...]
+    store: str = ""
 
     @property
     def skipped(self) -> int:
@@ -115,6 +117,6 @@ class SuiteReport:
         return document_of(
             self,
             "suite title system verdict version_lines ended seed replay started duration_s ran skipped "
-            "drills",
+            "store drills",
             drills=self.members,
         )

@@ -14,6 +14,7 @@ from outlast._internal.base.former_name import is_former_command
 from outlast._internal.experiments.campaigns.matrix import LAB, MatrixPlan, run_matrix
 from outlast._internal.frontends.cli.console import OUT, Reporter
 from outlast._internal.frontends.cli.differences import accept_option
+from outlast._internal.frontends.cli.failure import INTERRUPTED
 from outlast._internal.frontends.cli.options import (
     RunOptions,
     as_it_is,
@@ -130,6 +131,8 @@ async def matrix(options: MatrixOptions) -> int:
         print_json(report.to_document())
     else:
         print_matrix(OUT, report)
+    if not report.complete and report.verdict != "fail":
+        return INTERRUPTED
     return EXIT_CODES[report.verdict]
 
 

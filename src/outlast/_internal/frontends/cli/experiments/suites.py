@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -137,7 +138,8 @@ async def suite(name: str, options: SuiteOptions) -> int:
     with Reporter(f"suite {name}") as progress:
         request = options.request(replay, progress, overrides)
         report = await run_suite(loaded, request, (lambda _member: None) if options.as_json else printer.show)
-    if not report.ran:
+    if not report.ran and not report.ended:
+        shutil.rmtree(report.store)
         raise nothing_to_run(loaded, report.members, request)
     write_junit(options.junit_file, lambda: junit(report.members))
     card = scorecard(report.members)

@@ -35,7 +35,9 @@ from outlast._internal.results.report.literal import literal_text
 from outlast._internal.results.report.matrix import print_matrix
 from outlast._internal.results.report.matrix_report import MatrixReport
 from outlast._internal.results.report.run_report import run_report
-from outlast._internal.results.report.terminal import print_run
+from outlast._internal.results.report.suite_record import FILE as SUITE_FILE
+from outlast._internal.results.report.suite_record import load_suite_report
+from outlast._internal.results.report.terminal import print_brief, print_run, print_suite_verdict
 
 
 def find_store(text: str) -> Path:
@@ -81,6 +83,24 @@ def _report_campaign(folder: Path, html_file: str | None, as_json: bool) -> int:
     return EXIT_CODES[campaign.verdict]
 
 
+def _report_suite(folder: Path, html_file: str | None, junit_file: str | None, as_json: bool) -> int:
+    if html_file is not None:
+        raise ConfigError(
+            "a stored suite has no HTML page",
+            key="--html",
+            hint="name its runs, which 'outlast ls runs' lists",
+        )
+    suite = load_suite_report(folder)
+    write_junit(junit_file, lambda: junit(suite.members))
+    if as_json:
+        print_json(suite.to_document())
+    else:
+        for member in suite.members:
+            print_brief(OUT, member)
+        print_suite_verdict(OUT, suite)
+    return EXIT_CODES[suite.verdict]
+
+
 @click.command()
 @click.argument("stores", nargs=-1, required=True, metavar="RUN…")
 @click.option(
@@ -92,7 +112,7 @@ def _report_campaign(folder: Path, html_file: str | None, as_json: bool) -> int:
 @junit_option
 @json_option
 def report(stores: Sequence[str], html_file: str | None, as_json: bool, junit_file: str | None = None) -> int:
-    """Show the full report of a stored run, matrix, campaign or assessment.
+    """Show the full report of a stored run, suite, matrix, campaign or assessment.
 
     RUN is a name from ``outlast ls runs``, a directory, or ``last`` for the run that started most recently. For an
     assessment, -v adds timelines and details.
@@ -114,6 +134,8 @@ def report(stores: Sequence[str], html_file: str | None, as_json: bool, junit_fi
             as_json=as_json,
             as_text=html_file is None,
         )
+    if len(stores) == 1 and (folder := directory_with(SUITE_FILE, stores[0])) is not None:
+        return _report_suite(folder, html_file, junit_file, as_json)
     if junit_file is not None and (
         other := next((s for s in stores if not directory_with("run.json", s)), None)
     ):

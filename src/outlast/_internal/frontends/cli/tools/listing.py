@@ -233,6 +233,11 @@ def _readable_run(folder: Path) -> dict[str, JSON]:
 
         store = CampaignStore.load(folder)
         return {"name": folder.name, "system": None, "verdict": campaign_verdict(store.runs).value}
+    if (folder / "suite.json").exists():
+        from outlast._internal.results.report.suite_record import load_suite_report
+
+        suite = load_suite_report(folder)
+        return {"name": folder.name, "system": suite.system, "verdict": suite.verdict.value}
     live = read_live(folder)
     if live is None:
         return {"name": folder.name, "system": None, "verdict": None}
