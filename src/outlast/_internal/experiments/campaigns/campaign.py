@@ -4,9 +4,9 @@ A cell is one combination of settings. Runs start in rounds that cover every cel
 machine's load affects all cells equally. Runs with the same number have the same seed. Each result is written
 to disk before it is acted on, so a killed campaign resumes without losing or repeating a verdict.
 
-If overload or an error leaves a run without a verdict, it is retried and the concurrency limit is lowered by one. A
-failure on a reused lab counts like any other, and is then repeated on a fresh lab. The repeat is stored as a
-separate row.
+If overload or an error leaves a run without a verdict, the attempt is listed, the run is retried, and the concurrency
+limit is lowered by one. A failure on a reused lab counts like any other, and is then repeated on a fresh lab. The
+repeat is stored as a separate row.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from typing import Final, Protocol, runtime_checkable
 
 from outlast._internal.base.clock import deadline_ns, now_ns
 from outlast._internal.experiments.campaigns.executor import TRIES_MAX, Executor, ReusesLabs
-from outlast._internal.experiments.campaigns.outcome import RunEnd, row
+from outlast._internal.experiments.campaigns.outcome import RunEnd, inconclusive_attempt, row
 from outlast._internal.results.history.campaigns import DRILL, SYSTEM, CampaignPlan, CampaignRows, CampaignRun
 from outlast._internal.results.report.statistics import wilson
 from outlast._internal.results.report.suite_report import SKIPPED
@@ -200,16 +200,20 @@ class Campaign:
             places: The concurrency limit when the run started. A retry lowers the limit to one below this value, so
                 several runs that suffer from the same overload lower it only once.
         """
-        why = end.disturbed
-        again = why and run.tries < self._tries
+        seed = self._store.plan.seed + run.number
+        label = f"seed {seed} with {run.settings}" if run.settings else f"seed {seed}"
+        attempt = inconclusive_attempt(end, label, run.tries)
+        if attempt is not None:
+            self._store.add_attempt(attempt)
+        again = attempt is not None and run.tries < self._tries
         if again or end.document.get("verdict") == "pass":
             self._store.discard(str(end.document.get("store") or ""))
         if again:
             self._places_max = max(1, min(self._places_max, places - 1))
-            self._say(f"retrying a run and limiting parallel runs to {self._places}: {why}")
+            self._say(f"retrying a run and limiting parallel runs to {self._places}: {end.disturbed}")
             (self._repeats if run.is_repeat else self._again).append(replace(run, tries=run.tries + 1))
             return
-        done = row(run.settings, run.number, self._store.plan.seed + run.number, run.tries, end)
+        done = row(run.settings, run.number, seed, run.tries, end)
         if run.is_repeat:
             self._store.add(replace(done, is_repeat=True))
             self._say(f"seed {done.seed} failed on a reused lab; on a fresh lab: {done.verdict}")

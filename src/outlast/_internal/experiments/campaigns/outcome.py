@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from outlast._internal.base.secrets import hide
+from outlast._internal.results.history.attempts import InconclusiveAttempt
 from outlast._internal.results.history.campaigns import CampaignRun
 from outlast._internal.results.report.connections import downtime_s
 from outlast._internal.results.report.findings import CheckResult
@@ -54,6 +55,17 @@ class RunEnd:
         checks = self.document["checks"] if self.document["verdict"] == "invalid" else ()
         results = (CheckResult.from_document(check) for check in checks if check["verdict"] == "invalid")
         return next((result.summary for result in results if result.obstacle == "overload"), "")
+
+
+def inconclusive_attempt(end: RunEnd, run: str, attempt: int) -> InconclusiveAttempt | None:
+    """Return what to list of an attempt that may be repeated, or None if its result stands, as a failure does."""
+    if not end.disturbed:
+        return None
+    if "error" in end.document:
+        return InconclusiveAttempt(run, attempt, (_line(end.document["error"]["message"]),))
+    checks = [check for check in end.document["checks"] if check["verdict"] != "pass"]
+    saw = tuple(f"{check['name']}: {_line(check['summary'])}" for check in checks)
+    return InconclusiveAttempt(run, attempt, saw)
 
 
 def row(settings: str, number: int, seed: int, tries: int, end: RunEnd) -> CampaignRun:

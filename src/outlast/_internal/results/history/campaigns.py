@@ -1,9 +1,9 @@
 """Stores a campaign: its plan, and one row for each finished run.
 
 campaign.json   {"format": "outlast-campaign", "version": 1, "document": the plan}
-runs.jsonl      One JSON object per run, synced to disk when the run finishes. A partial last line,
-                which a kill can leave, is ignored.
+runs.jsonl      The journal, with one row for each finished run.
 runs.parquet    The same rows, for other programs. ``CampaignStore.close`` writes it.
+attempts.jsonl  The journal of the attempts that ended without a verdict.
 stores/         The stored runs that did not pass.
 """
 
@@ -11,17 +11,20 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
+import io
 import json
-import os
 import shutil
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass, fields
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from outlast._internal.base.documents import Documented
 from outlast._internal.base.errors import HistoryError, UnavailableError
 from outlast._internal.base.files import atomic_path, write_atomic
+from outlast._internal.results.history.attempts import InconclusiveAttempt
 from outlast._internal.results.history.envelope import read_envelope
+from outlast._internal.results.history.journal import Journal
 
 if TYPE_CHECKING:
     from arro3.core import Schema
@@ -36,6 +39,7 @@ SYSTEM: Final = "system"
 ``DRILL`` selects the drill, and ``SYSTEM`` selects the preset or cluster file. Any other key is a setting.
 """
 _ROWS: Final = "runs.jsonl"
+_ATTEMPTS: Final = "attempts.jsonl"
 _PARQUET: Final = "runs.parquet"
 _STORES: Final = "stores"
 
@@ -64,7 +68,7 @@ class CampaignPlan:
 
 
 @dataclass(frozen=True, slots=True)
-class CampaignRun:
+class CampaignRun(Documented):
     """The row of a finished run. A measurement is None if no check produced it.
 
     Attributes:
@@ -115,6 +119,11 @@ class CampaignRows:
         self.plan = plan
         self.runs = [run for run in runs if not run.is_repeat]
         self.repeats = {(run.settings, run.number): run for run in runs if run.is_repeat}
+        self.inconclusive_attempts: list[InconclusiveAttempt] = []
+
+    def add_attempt(self, attempt: InconclusiveAttempt) -> None:
+        """Add an attempt that ended without a verdict."""
+        self.inconclusive_attempts.append(attempt)
 
     def add(self, run: CampaignRun) -> None:
         """Add the row of a finished run."""
@@ -136,13 +145,17 @@ class CampaignStore(CampaignRows):
     def __init__(
         self, folder: Path, plan: CampaignPlan, runs: Sequence[CampaignRun] = (), end: int = 0
     ) -> None:
-        """Open a campaign in ``folder``.
+        """Open a campaign in ``folder``. Raises HistoryError.
 
-        ``end`` is the offset in ``runs.jsonl`` at which the last complete row ends.
+        Args:
+            runs: The finished runs. The default is those in the journal.
+            end: Ignored, because the journal finds its own end.
         """
-        super().__init__(plan, runs)
         self.folder = folder
-        self._end = end
+        self._rows = Journal(folder / _ROWS, CampaignRun)
+        self._attempts = Journal(folder / _ATTEMPTS, InconclusiveAttempt)
+        super().__init__(plan, runs or self._rows.records)
+        self.inconclusive_attempts += self._attempts.records
 
     @classmethod
     def create(cls, folder: Path, plan: CampaignPlan) -> CampaignStore:
@@ -164,7 +177,7 @@ class CampaignStore(CampaignRows):
             plan = dict(stored["document"])
             plan["cells"] = tuple(tuple(cell) for cell in plan["cells"])
             plan["command"] = tuple(plan["command"])
-            return cls(folder, CampaignPlan(**plan), *_read_rows(folder / _ROWS))
+            return cls(folder, CampaignPlan(**plan))
         except (OSError, ValueError, KeyError, TypeError) as error:
             raise HistoryError(f"not a valid campaign: {error}", file=str(path)) from error
 
@@ -187,18 +200,13 @@ class CampaignStore(CampaignRows):
 
     def add(self, run: CampaignRun) -> None:
         """Append a run's row and sync it to disk. Raises HistoryError if that fails."""
-        path = self.folder / _ROWS
-        try:
-            with path.open("r+b" if path.exists() else "wb") as file:
-                file.truncate(self._end)  # drop a partial row that a killed campaign left
-                file.seek(self._end)
-                file.write(json.dumps(asdict(run)).encode() + b"\n")
-                file.flush()
-                os.fsync(file.fileno())
-                self._end = file.tell()
-        except OSError as error:
-            raise HistoryError(f"cannot store a run: {error}", file=str(path)) from error
+        self._rows.append(run)
         super().add(run)
+
+    def add_attempt(self, attempt: InconclusiveAttempt) -> None:
+        """Append an attempt and sync it to disk. Raises HistoryError if that fails."""
+        self._attempts.append(attempt)
+        super().add_attempt(attempt)
 
     def discard(self, store: str) -> None:
         """Delete a stored run, together with the rest of its subdirectory of ``stores``."""
@@ -216,19 +224,13 @@ class CampaignStore(CampaignRows):
         # Imported late, because code that only reads a campaign does not need it.
         from arro3.io import read_json, write_parquet
 
+        # The journal's file may end with a partial row, which Arrow would reject.
+        rows = "\n".join(json.dumps(run.to_document()) for run in self._rows.records)
         try:
             with atomic_path(self.folder / _PARQUET) as new:
-                write_parquet(read_json(str(self.folder / _ROWS), _schema()), str(new))
+                write_parquet(read_json(io.BytesIO(rows.encode()), _schema()), str(new))
         except OSError as error:
             raise HistoryError(f"cannot store the campaign: {error}", file=str(self.folder)) from error
-
-
-def _read_rows(path: Path) -> tuple[list[CampaignRun], int]:
-    """Return the rows of all complete lines, and the offset at which they end. Raises ValueError or TypeError."""
-    text = path.read_bytes() if path.exists() else b""
-    end = text.rfind(b"\n") + 1
-    rows = json.loads(b"[" + b",".join(text[:end].splitlines()) + b"]")
-    return [CampaignRun(**row) for row in rows], end
 
 
 def _schema() -> Schema:

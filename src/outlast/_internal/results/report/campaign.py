@@ -95,7 +95,8 @@ def lines_below(campaign: CampaignReport) -> Iterator[str]:
             yield f"  Full report    outlast report {shlex.quote(group.store)}"
             yield f"  Repeat         {group.replay}"
             yield ""
-    if findings := [*map(str, campaign.fresh_repeats), *comparison_lines(campaign)]:
+    repeats = (*campaign.inconclusive_attempts, *campaign.fresh_repeats)
+    if findings := [*map(str, repeats), *comparison_lines(campaign)]:
         yield from (*findings, "")
     yield f"Stored in: {campaign.store}"
     yield f"Repeat: {campaign.replay}"

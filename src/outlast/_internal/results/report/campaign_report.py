@@ -13,6 +13,7 @@ from typing import Final
 
 from outlast._internal.base.documents import JSON, Documented, document_of
 from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.attempts import InconclusiveAttempt
 from outlast._internal.results.history.campaigns import DRILL, CampaignRun, CampaignStore
 from outlast._internal.results.history.fast_forward import SKIPPED_DETECTION
 from outlast._internal.results.report.postgresql_version import version_lines
@@ -112,8 +113,7 @@ class CampaignCell:
 
     Attributes:
         counted: The number of runs that passed or failed. The others are inconclusive.
-        repeated: The number of runs that were retried. Only a run's last attempt counts, so an earlier attempt that
-            exceeded a time limit is not a failure.
+        repeated: The number of runs that were retried. The report lists their earlier attempts.
         skipped: Why the drill cannot run with these settings, or "" if it can.
         reused: The number of runs on a reused lab.
         fast_forward: Whether any run was fast-forwarded, which skips the wait for the cluster to detect a failure.
@@ -193,6 +193,7 @@ class CampaignReport:
     first_bad: tuple[str, ...]
     version_lines: tuple[str, ...] = ()
     fresh_repeats: tuple[FreshRepeat, ...] = ()
+    inconclusive_attempts: tuple[InconclusiveAttempt, ...] = ()
 
     @property
     def fast_forward_lines(self) -> tuple[str, ...]:
@@ -203,7 +204,8 @@ class CampaignReport:
         """Return the document that ``outlast campaign --json`` prints."""
         return document_of(
             self,
-            "drill verdict version_lines seed replay store started cells differences first_bad fresh_repeats",
+            "drill verdict version_lines seed replay store started cells differences first_bad fresh_repeats "
+            "inconclusive_attempts",
         )
 
 
@@ -261,6 +263,7 @@ def campaign_report(store: CampaignStore) -> CampaignReport:
         ),
         first_bad=tuple(settings[0] for settings in bad if settings),
         version_lines=version_lines((run.postgresql_version, run.version_warning) for run in store.runs),
+        inconclusive_attempts=tuple(store.inconclusive_attempts),
         fresh_repeats=tuple(
             FreshRepeat(run, store.repeats.get((run.settings, run.number)))
             for run in store.runs
