@@ -122,6 +122,16 @@ def test_flaps_between_keepaliveds_hosts_spare_the_primary_and_end_at_varied_mom
     assert {cut.on for cut in listed["primary-network-flaps"].drill.timeline} == {"db1"}
 
 
+def test_a_cut_off_vrrp_backup_is_a_remaining_risk_unless_the_address_follows_the_primary(hosts):
+    failure = failures(load_cluster(str(hosts)))["vrrp-backup-cut-off"]
+    assert [cut.on for cut in failure.drill.timeline] == ["db3"]
+    assert "no quorum" in failure.unavoidable
+
+    for script in hosts.glob("*/etc/keepalived/check-haproxy.sh"):
+        script.write_text("#!/bin/sh\ncurl -fs http://127.0.0.1:8008/primary\n")
+    assert not failures(load_cluster(str(hosts)))["vrrp-backup-cut-off"].unavoidable
+
+
 def test_a_failover_runs_at_the_observed_wal_rate(hosts):
     assert "failover-at-wal-rate" not in failures(load_cluster(str(hosts)))
     load = failures(with_wal_rate(hosts, 1_000_000))["failover-at-wal-rate"].drill.workload["append"]

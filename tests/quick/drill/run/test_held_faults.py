@@ -7,6 +7,7 @@ from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
 import pytest
+from histories import Story
 
 from outlast._internal.assess.experiment import experiment_of
 from outlast._internal.base.clock import now_ns
@@ -60,9 +61,11 @@ def test_an_assessment_holds_every_single_loss_but_no_blip():
 
 async def recovers(acks, limit_s):
     """The fault began a minute ago."""
-    fault = SimpleNamespace(started_ns=now_ns() - 60 * NS_PER_S)
+    fault = SimpleNamespace(started_ns=now_ns() - 60 * NS_PER_S, details={})
     clients = ClientRecovery(
-        SimpleNamespace(slack_ns=lambda _: 0, last_acks=acks), [Outage(limit=limit_s)], usual_s=30
+        SimpleNamespace(slack_ns=lambda _: 0, last_acks=acks, recent_history=Story([]).history),
+        [Outage(limit=limit_s)],
+        usual_s=30,
     )
     return await clients.before_healing(fault, [fault])
 
@@ -93,7 +96,7 @@ async def test_a_held_fault_cannot_outlast_the_duration_limit_of_an_attached_clu
 
 @pytest.mark.parametrize("is_requested", [False, True])
 async def test_without_a_check_of_downtime_only_a_drill_that_asks_for_it_waits(is_requested):
-    fault = SimpleNamespace(started_ns=now_ns() - 60 * NS_PER_S)
+    fault = SimpleNamespace(started_ns=now_ns() - 60 * NS_PER_S, details={})
     stuck = SimpleNamespace(slack_ns=lambda _: 0, last_acks=lambda: {"w0": fault.started_ns})
     clients = ClientRecovery(stuck, [], usual_s=30, is_requested=is_requested)
     assert await clients.before_healing(fault, [fault]) is not is_requested

@@ -7,6 +7,7 @@ from types import SimpleNamespace
 from unittest.mock import Mock, create_autospec
 
 import pytest
+from histories import Story
 
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.config import load_cluster
@@ -66,9 +67,13 @@ def program_on(cluster, folder: Path, **settings):
 async def test_the_wait_after_a_fault_lasts_for_learn_even_beyond_the_downtime_limit(tmp_path: Path) -> None:
     learn_s = FAULT_AGE_S + 1
     program = program_on(lab_cluster("managed"), tmp_path, learn=learn_s)
-    fault = SimpleNamespace(started_ns=now_ns() - FAULT_AGE_S * NS_PER_S)
+    fault = SimpleNamespace(started_ns=now_ns() - FAULT_AGE_S * NS_PER_S, details={})
     program._activity.fault_ns, program._awaits_parts = fault.started_ns, True
-    load = SimpleNamespace(slack_ns=program.slack_ns, last_acks=lambda: {"command": program.last_ack_ns()})
+    load = SimpleNamespace(
+        slack_ns=program.slack_ns,
+        last_acks=lambda: {"command": program.last_ack_ns()},
+        recent_history=Story([]).history,
+    )
     clients = ClientRecovery(load, [Outage(limit=DOWNTIME_LIMIT_S)], usual_s=30)
 
     assert await clients.before_healing(fault, [fault])

@@ -104,9 +104,10 @@ async def outlast_outage(
     if not healed:
         return True
     clients = ClientRecovery(load, checkers, usual_s, watch)
-    return await clients.wait(
-        max(healed) + STEP_DOWN_NS, max(healed) if clients.restarts_limit else 0, faults
-    )
+    earliest_ns = max(healed) if clients.restarts_limit else 0
+    if not await clients.wait(max(healed) + STEP_DOWN_NS, earliest_ns, faults):
+        return False
+    return not any(fault.permanent for fault in faults) or await clients.wait_until_steady(faults)
 
 
 class _DrillDriver(RunDriver):

@@ -1,6 +1,6 @@
-"""Measures the outage while a run is in progress, by the same definition as its verdict.
+"""Measures the gaps between commits while a run is in progress.
 
-Only the final read shows which acknowledged writes were lost, so the verdict's figure can be higher.
+The verdict's figure can be higher, because it ignores commits that were lost, and recoveries that did not last.
 """
 
 from __future__ import annotations

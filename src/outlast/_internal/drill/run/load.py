@@ -35,8 +35,9 @@ from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.credentials import PASSFILE
 from outlast._internal.lab.interfaces.safety import ConfinesLoad
 from outlast._internal.lab.interfaces.startup import ONLY_OWN_CLIENTS
-from outlast._internal.results.history.connections import ConnectionWatch
-from outlast._internal.results.history.reading import live_counts
+from outlast._internal.results.history.connections import ConnectionWatch, read_attempts
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.reading import live_counts, read_recent, recordings
 
 FIRST_ACK_TIMEOUT_S: Final = Workload.first_ack_timeout_s
 STOP_MARGIN_S: Final = 10.0
@@ -154,6 +155,12 @@ class Load:
         if self._connections and (since_ns := self._connections.refreshed().failing_since_ns):
             acks["new connections"] = since_ns
         return acks
+
+    def recent_history(self) -> History:
+        """Return the newest operations, except those of pinned clients, and all attempts to open a new connection."""
+        clients = [path for path in recordings(self._ops_folder) if not is_probe_name(path.name)]
+        attempts = read_attempts(self._ops_folder.parent)
+        return History(read_recent(clients, 0), end_ns=now_ns(), connections=attempts)
 
     def slack_ns(self, wanted_ns: int) -> int:
         """Return the extra wait, in ns, for users' programs to do work after ``wanted_ns``.

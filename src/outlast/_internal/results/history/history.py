@@ -26,6 +26,12 @@ if TYPE_CHECKING:  # some of these import numpy, which most commands do not need
 POWER_LOSS: Final = "power_loss"
 """The name of the fault that discards the writes that have not reached the disk."""
 
+STEADY_S: Final = 6.0
+"""How long service must last to end an outage while its fault lasts.
+
+Two keepalived hosts that each announce one address every 5 s give the clients up to 5 s of service at a time.
+"""
+
 
 class Ending(StrEnum):
     """How a fault turned out, if it did not simply last until it was healed."""
@@ -271,6 +277,7 @@ class History:
             time.
         features: Whether features such as WAL archiving worked before and after the faults. It is None if they were
             not observed, for example because the cluster did not recover.
+        steady_s: The run's own ``STEADY_S``. It is 0 for a stored run in which any commit ended an outage.
     """
 
     ops: Ops
@@ -289,3 +296,4 @@ class History:
     connections: tuple[ConnectionAttempt, ...] = ()
     programs: tuple[ProgramRecord, ...] = ()
     features: FeatureRecord | None = None
+    steady_s: float = STEADY_S

@@ -144,6 +144,7 @@ def load_run(folder: Path) -> tuple[History, RunDocument]:
             start_ns=run["start_ns"],
             end_ns=run["end_ns"],
             complete=run["complete"],
+            steady_s=run.get("steady_s", 0.0),
             restored=_restored(run.get("restored"), folder / _RESTORED_FILE),
             lateness=value_of(Lateness, run["lateness"]) if run.get("lateness") else None,
             said=tuple(value_of(LogExcerpt, entry) for entry in run.get("said", ())),
@@ -177,6 +178,7 @@ def _to_json(history: History, document: RunDocument) -> dict[str, Any]:
         "start_ns": history.start_ns,
         "end_ns": history.end_ns,
         "complete": history.complete,
+        "steady_s": history.steady_s,
         "faults": [document_of(fault) for fault in history.faults],
         "observations": [list(document_of(observation).values()) for observation in history.observations],
         "final": None

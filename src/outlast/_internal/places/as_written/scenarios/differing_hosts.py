@@ -33,10 +33,6 @@ _FAILURES: Final = {
 }
 """The failures that one host's set-up of a program decides, and that the tour lacks. The default is PROGRAM-kill."""
 _LABELS_SHOWN: Final = 3
-_SPLIT_ADDRESS: Final = UntestedItem(
-    "A host that may take the virtual address stays cut off from the others, while clients still reach it",
-    "VRRP has no quorum, so that host takes the address too, unless a track_script prevents it",
-)
 
 
 class RepeatedFailures:
@@ -63,8 +59,6 @@ class RepeatedFailures:
             self._add_repeats(failure)
             if failure.drill.name == "client-without-timeouts":
                 self._add_surviving_proxy(failure)
-        if len(self._peers) > 1:
-            self.untested.append(_SPLIT_ADDRESS)
 
     def _add_surviving_proxy(self, failure: FailureMode) -> None:
         """Repeat a loss of the primary under another node, if it takes the clients' proxy along.

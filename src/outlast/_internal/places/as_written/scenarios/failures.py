@@ -26,6 +26,7 @@ from outlast._internal.places.as_written.scenarios.service_failures import (
     ServiceFailures,
     postgres_starts_at_boot,
 )
+from outlast._internal.places.as_written.scenarios.split_address import backup_cut_off
 from outlast._internal.places.as_written.section import facts_of
 from outlast._internal.postgres.failures.circumstances import Circumstances
 from outlast._internal.postgres.failures.selection import STALE_NODE
@@ -280,6 +281,8 @@ class StackFailures(FailureCatalog):
         yield from self._services.host_losses(listed)
         yield from self._services.rolling_reboot()
         yield from self._services.of_services()
+        if isinstance(cut_off := backup_cut_off(self), FailureMode):
+            yield cut_off
 
     def untested(self) -> Iterator[UntestedItem]:
         """Yield what the assessment does not test, including what the lab's sandboxed hosts cannot reproduce."""
@@ -288,6 +291,8 @@ class StackFailures(FailureCatalog):
                 "A planned switchover", "write your runbook as a drill with the action command"
             )
         yield from self._services.untested()
+        if isinstance(cut_off := backup_cut_off(self), UntestedItem):
+            yield cut_off
         yield from self.untested_on_sealed_hosts()
         yield from self._manager_catalog.untested_of_manager()
         if not self.restarts_postgres:

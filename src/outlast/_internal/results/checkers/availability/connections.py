@@ -11,14 +11,22 @@ from dataclasses import replace
 from itertools import pairwise
 from typing import Final, NamedTuple
 
+import numpy as np
+
 from outlast._internal.base.documents import JSON
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.base.wording import seconds_beside
 from outlast._internal.results.checkers.availability.duties import paused_moments
+from outlast._internal.results.checkers.availability.relapses import (
+    Interruption,
+    RequestTimes,
+    find_interruptions,
+)
 from outlast._internal.results.checkers.base import Evidence, Finding, Verdict, worst
 from outlast._internal.results.checkers.durability.writes import seconds_in
 from outlast._internal.results.history.connections import ConnectionAttempt
 from outlast._internal.results.history.history import History
+from outlast._internal.results.history.op import NEVER
 
 NEW_CONNECTIONS: Final = "new_connections"
 """A key in the ``details`` of the outage check's first piece of evidence.
@@ -45,12 +53,14 @@ class ConnectGap(NamedTuple):
     Attributes:
         ended: False if no new connection committed again.
         error: The most frequent error in the period, or "" if no attempt failed.
+        relapses: How often new connections worked in the period, but too briefly to end it.
     """
 
     start_ns: int
     end_ns: int
     ended: bool
     error: str = ""
+    relapses: int = 0
 
     @property
     def seconds(self) -> float:
@@ -80,7 +90,34 @@ def longest_connect_gap(history: History) -> ConnectGap | None:
     return max(_counted_gaps(history), key=lambda gap: gap.seconds)
 
 
+def connect_interruptions(history: History) -> list[Interruption]:
+    """Return the periods in which new connections had no steady service, in order."""
+    gaps = _single_gaps(history)
+    starts_ns = np.array([gap.start_ns for gap in gaps])
+    ends_ns = np.array([gap.end_ns if gap.ended else NEVER for gap in gaps])
+    failures = _times([attempt for attempt in history.connections if attempt.outcome != "committed"])
+    successes = _times([attempt for attempt in history.connections if attempt.outcome == "committed"])
+    return find_interruptions(history, starts_ns, ends_ns, failures, successes)
+
+
+def _times(attempts: Sequence[ConnectionAttempt]) -> RequestTimes:
+    return RequestTimes(
+        np.array([attempt.start_ns for attempt in attempts], dtype=np.int64),
+        np.array([attempt.end_ns for attempt in attempts], dtype=np.int64),
+    )
+
+
 def _counted_gaps(history: History) -> list[ConnectGap]:
+    """Return the gaps between commits, and the outages that consist of several of them."""
+    gaps = _single_gaps(history)
+    for start_ns, end_ns, ended, relapses in connect_interruptions(history):
+        if relapses:
+            attempts = [attempt for attempt in history.connections if start_ns <= attempt.start_ns <= end_ns]
+            gaps.append(ConnectGap(start_ns, end_ns, ended, usual_error(attempts), relapses))
+    return gaps
+
+
+def _single_gaps(history: History) -> list[ConnectGap]:
     """Return the gaps between committed connection attempts, from the first fault to the end of the workload.
 
     This period is also the one in which the workload's downtime is measured. An extra gap of zero length comes first,
@@ -138,7 +175,7 @@ def with_new_connections(writes: Finding, history: History, limit: float | None)
             value=gap.seconds,
             evidence=(_evidence(gap, history), *writes.evidence),
         )
-    if finding.verdict is Verdict.PASS and not gaps[-1].ended:
+    if finding.verdict is Verdict.PASS and not all(gap.ended for gap in gaps):
         return _undecided(finding, "the full length of the last outage of new connections is unknown")
     if finding.verdict is Verdict.PASS and _still_reach_standbys(history.connections):
         return _undecided(
@@ -163,7 +200,8 @@ def _undecided(finding: Finding, reason: str) -> Finding:
 
 def _evidence(gap: ConnectGap, history: History) -> Evidence:
     from_s, until_s = (round(seconds_in(history, at_ns), 6) for at_ns in (gap.start_ns, gap.end_ns))
-    message = f"no new connection could commit from {from_s:.1f} s to {until_s:.1f} s"
+    what = "new connections kept failing" if gap.relapses else "no new connection could commit"
+    message = f"{what} from {from_s:.1f} s to {until_s:.1f} s"
     details: dict[str, JSON] = {
         NEW_CONNECTIONS: True,
         "ended": gap.ended,

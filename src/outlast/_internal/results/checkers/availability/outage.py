@@ -1,4 +1,4 @@
-"""Measures downtime (RTO): the longest time after a fault without an acknowledged write that survived the run."""
+"""Measures downtime (RTO): the longest time after a fault without steady commits that survived the run."""
 
 from __future__ import annotations
 
@@ -9,13 +9,14 @@ from typing import ClassVar, Final
 import numpy as np
 
 from outlast._internal.base.units import NS_PER_S
-from outlast._internal.base.wording import rounded_seconds, seconds_beside
+from outlast._internal.base.wording import plural, rounded_seconds, seconds_beside
 from outlast._internal.results.checkers.availability.after_healing import judge_after_healing
 from outlast._internal.results.checkers.availability.connections import with_new_connections
 from outlast._internal.results.checkers.availability.duties import paused_moments
 from outlast._internal.results.checkers.availability.healing import noting_healing
 from outlast._internal.results.checkers.availability.moments import primary_since_ns
 from outlast._internal.results.checkers.availability.per_fault import judged_per_fault
+from outlast._internal.results.checkers.availability.relapses import Interruption, workload_interruptions
 from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
 from outlast._internal.results.checkers.durability.writes import (
     acks_of,
@@ -66,6 +67,7 @@ class Gap:
         route_s: The time from promotion to the first ack. It is None if clients wrote too rarely to measure
             it.
         partition: The partition of a log, if the gap applies only to that partition.
+        relapses: How often writes resumed in the period, but too briefly to end it.
     """
 
     start_ns: int
@@ -76,6 +78,7 @@ class Gap:
     promote_s: float | None = None
     route_s: float | None = None
     partition: int | None = None
+    relapses: int = 0
 
     @property
     def seconds(self) -> float:
@@ -105,13 +108,33 @@ def longest_gap(history: History, workload: str = "append", *, lasting: bool = T
 
     Two kinds of ack do not end a gap: an ack whose write is missing from the final read, and an ack to one of Outlast's
     own probes. Without a final read, every write is assumed to have survived. A log is down while any of its partitions
-    is down.
+    is down. While a fault lasts, neither do the acks between two interruptions end one; see ``relapses``.
 
     Args:
         lasting: If False, every write is assumed to have survived, and the clients are assumed to be waiting
             at all times.
     """
     return max(*_gaps(history, workload, lasting, not lasting), key=lambda gap: gap.seconds)
+
+
+def interruptions_of(history: History, writes: Mask, survived: Mask) -> list[Interruption]:
+    """Return the periods in which the operations ``writes`` had no steady service, in order."""
+    _, moments, _ = _measured_moments(history, survived)
+    starts = _first_in_flight(history, writes, moments)
+    return workload_interruptions(history, writes, survived, starts, np.append(moments[1:], NEVER))
+
+
+def _measured_moments(history: History, survived: Mask) -> tuple[I64, I64, int]:
+    """Return the times of all acks, the start of the measured period followed by the acks in it, and its end."""
+    ops = history.ops
+    acks = np.sort(np.append(ops.complete_ns[survived], np.array(paused_moments(history), dtype=np.int64)))
+    begin_ns = history.start_ns or (int(acks[0]) if len(acks) else 0)
+    begin_ns = max(begin_ns, min((fault.started_ns for fault in history.faults), default=begin_ns))
+    end_ns = max(begin_ns, history.end_ns or (int(acks[-1]) if len(acks) else 0))
+    inside = acks[acks > begin_ns]
+    # Keep the first ack at or after the end of the workload, because it still shows when an outage ended.
+    inside = inside[: int(np.searchsorted(inside, end_ns)) + 1]
+    return acks, np.concatenate([[begin_ns], inside]), end_ns
 
 
 def _gaps(history: History, workload: str, lasting: bool, always_asking: bool) -> tuple[Gap, Gap]:
@@ -121,14 +144,8 @@ def _gaps(history: History, workload: str, lasting: bool, always_asking: bool) -
     """
     ops = history.ops
     writes, survived = requests_of(history, workload), durable_acks_of(history, workload, lasting=lasting)
-    acks = np.sort(np.append(ops.complete_ns[survived], np.array(paused_moments(history), dtype=np.int64)))
-    begin_ns = history.start_ns or (int(acks[0]) if len(acks) else 0)
-    begin_ns = max(begin_ns, min((fault.started_ns for fault in history.faults), default=begin_ns))
-    end_ns = max(begin_ns, history.end_ns or (int(acks[-1]) if len(acks) else 0))
-    inside = acks[acks > begin_ns]
-    # Keep the first ack at or after the end of the workload, because it still shows when an outage ended.
-    inside = inside[: int(np.searchsorted(inside, end_ns)) + 1]
-    moments = np.concatenate([[begin_ns], inside])
+    acks, moments, end_ns = _measured_moments(history, survived)
+    begin_ns, inside = int(moments[0]), moments[1:]
     # A user's program need not report that an operation has begun, so it may be waiting at any time.
     starts = moments if always_asking else _first_in_flight(history, writes, moments)
     pause_ns = 2 * _usual_pause_ns(acks) if always_asking else 0
@@ -142,6 +159,9 @@ def _gaps(history: History, workload: str, lasting: bool, always_asking: bool) -
         int(starts[-1]) if is_open or always_asking else end_ns, end_ns, ended=was_served or not is_open
     )
     gaps = [Gap(*over, ended=True), tail]
+    for outage in interruptions_of(history, writes, survived):
+        if outage.relapses:
+            gaps.append(Gap(outage.start_ns, outage.end_ns, outage.ended, relapses=outage.relapses))
     if lasting and final_values(history, f"{workload}@1") is not None:
         gaps += _partition_gaps(history, writes, survived, begin_ns, end_ns)
     longest = (
@@ -340,6 +360,9 @@ class Outage:
         cause = cause if gap.partition is None else f" in partition {gap.partition}{cause}"
         lasted = "" if gap.ended else ", and the cluster was still unavailable when the workload ended"
         what = "no durable commit" if self.lasting else "no successful operation"
+        if gap.relapses:
+            what = "no steady service"
+            cause += f", with {plural(gap.relapses, 'brief recovery', 'brief recoveries')}"
         first, last = (f"{seconds_in(history, at_ns):.1f} s" for at_ns in (gap.start_ns, gap.end_ns))
         period = f"for {seconds_beside(gap.seconds, self.limit)} at" if first == last else f"from {first} to"
         message = f"{what} {period} {last}{cause}{lasted}"
