@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import shlex
 import shutil
 import signal
 import subprocess
@@ -19,9 +20,11 @@ from distributed import Client
 from program import command, outlast
 from waiting import until
 
+from outlast import cluster
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.frontends.cli.main import run
 from outlast._internal.lab.hosts.state import runs_folder
+from outlast._internal.postgres.builds.install import find
 
 RUNS = 60
 PLANTED = CHECKOUT / "tests/support" / "planted"
@@ -43,11 +46,28 @@ class Fleet:
     address: str = ""
     processes: list[subprocess.Popen[bytes]] = field(default_factory=list)
 
+    @property
+    def user_files(self) -> Path:
+        """A directory in whose place the scheduler and the workers see ``decoys``. It is their working directory."""
+        return self.folder.parent / "user"
+
+    @property
+    def decoys(self) -> Path:
+        return self.folder.parent / "decoys"
+
+    @property
+    def option(self) -> tuple[str, str]:
+        return "--executor", self.address.replace("tcp", "dask")
+
     def start(self, *words: str, state: str = "") -> None:
-        argv = [sys.executable, "-m", "dask", *words, "--host", "127.0.0.1", "--no-dashboard"]
+        hide = 'mount --bind "$1" "$2" && mount -t tmpfs none "$3" && cd "$2" && shift 3 && exec "$@"'
+        argv = ["unshare", "--mount", "sh", "-c", hide, "sh"]
+        argv += map(str, (self.decoys, self.user_files, runs_folder()))
+        argv += [sys.executable, "-m", "dask", *words, "--host", "127.0.0.1", "--no-dashboard"]
         env = {
             **os.environ,
             "OUTLAST_STATE": str(self.folder / state),
+            "OUTLAST_CONFIG": str(self.decoys / "config.toml"),
             "DASK_TEMPORARY_DIRECTORY": str(self.folder),
         }
         self.processes.append(subprocess.Popen([*argv, "--dashboard-address", "127.0.0.1:0"], env=env))
@@ -72,6 +92,9 @@ class Fleet:
 def fleet(tmp_path: Path) -> Iterator[Fleet]:
     (tmp_path / "quick.yaml").write_text(DRILL)
     fleet, file = Fleet(tmp_path / "fleet"), tmp_path / "scheduler.json"
+    fleet.user_files.mkdir()
+    fleet.decoys.mkdir()
+    (fleet.decoys / "config.toml").write_text("a decoy")
     try:
         fleet.start("scheduler", "--port", "0", "--scheduler-file", str(file))
         until(lambda: file.exists() and file.read_text().endswith("}"), "the scheduler to listen")
@@ -204,3 +227,103 @@ def test_the_workers_run_the_steps_of_a_tour(fleet: Fleet) -> None:
     takeovers = [cell for cell in done.json["coverage"] if cell["duty"] == "takes over"]
     assert [(cell["state"], cell["label"]) for cell in takeovers] == [("proved", "by an operator")] * 2
     assert fleet.labs() == []
+
+
+def plant_decoys(fleet: Fleet) -> None:
+    """Give the workers an unusable file in place of each of the user's files."""
+    shutil.copytree(
+        fleet.user_files,
+        fleet.decoys,
+        copy_function=lambda _source, decoy: Path(decoy).write_text("a decoy;"),
+        dirs_exist_ok=True,
+    )
+
+
+def files_containing(directory: Path, text: str) -> list[str]:
+    found = subprocess.run(["grep", "-rlsF", text, directory], capture_output=True, text=True, check=False)
+    return found.stdout.splitlines()
+
+
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        "switchover --system prod --accept-differences --set data=rows.sql",
+        "chaos health --duration 3s --system cluster.yaml",
+        "bench.yaml --system cluster.yaml",
+    ],
+)
+def test_a_worker_runs_the_users_files_and_not_its_own(
+    fleet: Fleet, monkeypatch: pytest.MonkeyPatch, arguments: str
+) -> None:
+    monkeypatch.chdir(fleet.user_files)
+    shutil.copytree(CHECKOUT / "examples/patroni-keepalived", "prod")
+    Path("rows.sql").write_text("CREATE TABLE sent (a int);")
+    Path("insert.sql").write_text("INSERT INTO sent VALUES (1);")
+    Path("cluster.yaml").write_text("{system: streaming, nodes: 2, data: rows.sql}")
+    Path("bench.yaml").write_text(
+        "timeline: []\nduration: 3s\nworkload: {pgbench: {clients: 2, rate: 50/s, scripts: [insert.sql@2]}}"
+    )
+    plant_decoys(fleet)
+    fleet.add_workers(1)
+    done = outlast("campaign", *arguments.split(), "--runs", "1", *fleet.option, "--json", timeout_s=250)
+    assert "store" in done.json, done.json
+    row = json.loads(Path(done.json["store"], "runs.jsonl").read_text())
+    assert row["acked"], row
+    assert row["verdict"] != "fail", row
+
+
+@pytest.mark.timeout(300)
+def test_a_killed_worker_is_reported_and_leaves_no_passwords(fleet: Fleet) -> None:
+    rows = fleet.user_files / "rows.sql"
+    rows.write_text("CREATE TABLE logins AS SELECT 'sesame-4711' AS password;")
+    fleet.add_workers(2, apart=True)
+    argv = command(*fleet.campaign("--runs", "1", "--duration", "4s", "--set", f"data={rows}"))
+    with subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as campaign:
+        try:
+            until(lambda: [*fleet.folder.glob("dask-*/*/outlast-*/runs/*")], "the run to start", 90)
+            [lab] = fleet.folder.glob("[01]/labs/*")
+            fleet.processes[1 + int(lab.parents[1].name)].kill()
+            out, err = campaign.communicate(timeout=scaled(120))
+        finally:
+            campaign.kill()
+    assert re.search(r"retrying.*the Dask worker tcp://\S+ was lost", err), err
+    row = json.loads(Path(json.loads(out)["store"], "runs.jsonl").read_text())
+    assert row["tries"] > 1 and row["acked"]
+    until(lambda: not lab.exists() and not [*fleet.folder.rglob("outlast-*")], "the run's files to go", 60)
+    assert files_containing(fleet.folder, "sesame-4711") == []
+
+
+@pytest.mark.timeout(400)
+def test_an_assessment_keeps_every_run_and_each_can_be_repeated_here(
+    fleet: Fleet, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(fleet.user_files)
+    shutil.copy(CHECKOUT / "examples/patroni/patroni.yml", ".")
+    Path("rows.sql").write_text("CREATE TABLE sent (a int);")
+    plant_decoys(fleet)
+    fleet.add_workers(1)
+    arguments = ("patroni.yml", "--set", "data=rows.sql", "--only", "switchover", "--no-simulate")
+    done = outlast("assess", *arguments, *fleet.option, "--json", timeout_s=250)
+    [tested] = done.json["tested"]
+    assert tested["acked"], done.err
+    store, *_repeats = runs_folder().glob("*-assess-*/runs/*/*")
+    assert [*store.rglob("*.log*")]
+    replay = outlast("report", str(store), "--json").json["replay"]
+    assert str(fleet.folder) not in replay
+    assert outlast(*shlex.split(replay)[1:], "--json", timeout_s=120).json["acked"]
+
+
+def test_a_worker_loads_a_dump_directory(fleet: Fleet) -> None:
+    dump = fleet.user_files / "dump"
+    rows = fleet.user_files / "rows.sql"
+    rows.write_text("CREATE TABLE sent AS SELECT 1 AS a;")
+    with cluster("streaming", nodes=1, sync="off", ports={}, data=str(rows)) as source:
+        subprocess.run(
+            [find(18).program("pg_dump"), "-Fd", "-t", "sent", "-f", dump, source.dsn()], check=True
+        )
+    plant_decoys(fleet)
+    fleet.add_workers(1)
+    done = outlast(*fleet.campaign("--runs", "1", "--set", f"data={dump}"))
+    row = json.loads(Path(done.json["store"], "runs.jsonl").read_text())
+    assert row["acked"], row

@@ -36,7 +36,13 @@ def plan_requested(drill: DrillSpec, request: RunRequest) -> tuple[PlannedDrill,
 
     Raises ConfigError if the drill or the cluster is invalid, and UnavailableError if the drill cannot run on it.
     """
-    spec = requested_cluster(drill, request)
+    return plan_on_cluster(drill, requested_cluster(drill, request), request)
+
+
+def plan_on_cluster(
+    drill: DrillSpec, spec: ClusterSpec, request: RunRequest
+) -> tuple[PlannedDrill, ClusterSpec]:
+    """Plan a drill as ``plan_requested`` does, on a cluster that is already chosen."""
     if request.lab is None:
         spec = with_route(spec, drill.route)
     planned = plan_drill(drill, spec)

@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING, Protocol, runtime_checkable
 from outlast._internal.base.errors import AbortedError
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from outlast._internal.base.config import WorkloadSpec
     from outlast._internal.drill.workloads.base import LoadContext
     from outlast._internal.drill.workloads.config import WorkerConfig
@@ -83,3 +85,14 @@ class RunsProgram(Protocol):
 
     def program_paths(self, spec: WorkloadSpec) -> list[str]:
         """Return the paths on this machine that the program may need to access from inside the lab."""
+
+
+@runtime_checkable
+class ReadsUserFiles(Protocol):
+    """A workload whose settings may name files or programs on the user's machine."""
+
+    def runs_user_program(self, spec: WorkloadSpec) -> bool:
+        """Return whether the settings name a program. It may read any file, so it cannot run on another machine."""
+
+    def user_files(self, spec: WorkloadSpec) -> list[Path]:
+        """Return the files that the workload reads through ``INPUT_COPIES``, as the settings name them."""

@@ -1,8 +1,7 @@
 """Executes a campaign's runs on the workers of a Dask cluster.
 
-A worker runs the same command as the local executor would. Files whose absolute paths are arguments go with it,
-and the result directory (store) of a run that did not pass is sent back, so no shared file system is needed. If a
-worker is lost, Dask restarts its runs on other workers and returns one result for each.
+A worker runs the same command as the local executor would. The run's inputs go with it and its results come back,
+so no shared file system is needed. If a worker is lost, each of its runs ends with an error.
 
 Source: Dask.distributed documentation, "Worker Resources", "Resilience" and "Worker State Machine".
 """
@@ -11,28 +10,26 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import io
-import json
+import logging
 import secrets
-import shutil
-import zipfile
-from collections.abc import AsyncIterator, Mapping, Sequence
+import warnings
+from collections.abc import AsyncIterator, Sequence
 from concurrent.futures import CancelledError
-from dataclasses import replace
+from dataclasses import dataclass, field
 from importlib.metadata import version
 from pathlib import Path
 from typing import Final
 
-from distributed import Client, get_worker
+from distributed import Client, KilledWorker, get_worker
 
 import outlast
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.errors import HarnessError, UnavailableError
-from outlast._internal.base.private_files import write_private
-from outlast._internal.base.secrets import redacted_command
 from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
-from outlast._internal.experiments.campaigns.executor import LocalExecutor
+from outlast._internal.experiments.campaigns import capacity
+from outlast._internal.experiments.campaigns.executor import TRIES_MAX
 from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.experiments.campaigns.parcels import RemoteResult, pack_run, run_parcel, store_result
 
 RESOURCE: Final = "labs"
 """The Dask resource with which a worker declares how many labs it can run at once."""
@@ -42,51 +39,72 @@ LOOK_S: Final = 1.0
 _RESUME: Final = "finished runs are stored; run the same command with --resume to continue"
 
 
+@dataclass(frozen=True, slots=True)
+class _Task:
+    """A run for a worker. The key is wrapped, because Dask replaces a bare key with the result of that task."""
+
+    key: str
+    parcel: bytes = field(repr=False)  # Dask logs the arguments of a task that fails
+
+
+class _WorkerLostError(Exception):
+    """The worker that had started a run was lost. The argument is its address."""
+
+
 class DaskExecutor:
     """Executes runs on Dask workers.
 
     Args:
-        stores: The local directory that receives the result directory of each run that did not pass.
+        stores: The local directory that receives the result directory of each run.
     """
 
     def __init__(self, client: Client, places: int, stores: Path) -> None:
         self.places = places
         self._client = client
         self._stores = stores
+        self._packing = asyncio.Semaphore(max(1, int(capacity.cores())))
 
     async def run(self, words: Sequence[str]) -> RunEnd:
         """Run a command on a worker. See ``Executor.run``.
 
         Raises UnavailableError if the scheduler is lost, or has had no worker for ``NO_WORKER_TIMEOUT_S``.
         """
-        key = f"outlast-{secrets.token_hex(8)}"
-        files = {word: Path(word).read_bytes() for word in words if word.startswith("/")}
+        async with self._packing:
+            parcel = await pack_run(words)
+        if isinstance(parcel, RunEnd):
+            return parcel
+        # The caller repeats a run in a lab. A simulation is deterministic, so its lost attempt can hide nothing.
+        attempts = TRIES_MAX if "--simulate" in words else 1
+        for _attempt in range(attempts):
+            try:
+                return await self._run_once(parcel)
+            except _WorkerLostError as error:
+                message = f"the Dask worker {error} was lost during the run"
+                logging.getLogger(__name__).warning("warning: %s", message)
+        return _error_result(message)
+
+    async def _run_once(self, parcel: bytes) -> RunEnd:
         try:
-            end, packed = await self._result(key, words, files)
-        except UnavailableError:
+            result = await self._result(_Task(f"outlast-{secrets.token_hex(8)}", parcel))
+        except (UnavailableError, _WorkerLostError):
             raise
+        except KilledWorker as error:  # the scheduler is set to restart no tasks
+            raise _WorkerLostError(error.last_worker.address) from error
         except Exception as error:  # Dask re-raises any exception from the worker
             if self._client.status != "running" or isinstance(error, CancelledError):
                 raise UnavailableError("lost the connection to the Dask scheduler", hint=_RESUME) from error
-            return RunEnd(HarnessError.exit_code, {"error": {"message": f"the Dask worker failed: {error}"}})
-        if not packed:  # no results came back: the worker deletes them if the run passed
-            return replace(end, document={**end.document, "store": None}) if "store" in end.document else end
-        store = self._stores / key / Path(end.document["store"]).name
-        zipfile.ZipFile(io.BytesIO(packed)).extractall(store)
-        return replace(end, document={**end.document, "store": str(store)})
+            return _error_result(f"the Dask worker failed: {error}")
+        return store_result(result, self._stores / secrets.token_hex(4))
 
-    async def _result(
-        self, key: str, words: Sequence[str], files: Mapping[str, bytes]
-    ) -> tuple[RunEnd, bytes]:
-        # Dask replaces any argument that equals a task's key with that task's result. The worker needs the key itself,
-        # so wrap the arguments in JSON.
-        request = json.dumps([key, list(words)])
-        future = self._client.submit(_run_on_worker, request, files, key=key, resources={RESOURCE: 1})
+    async def _result(self, task: _Task) -> RemoteResult:
+        with warnings.catch_warnings():
+            warnings.filterwarnings("ignore", "Sending large graph")
+            future = self._client.submit(_run_on_worker, task, key=task.key, resources={RESOURCE: 1})
         try:
             deadline = scaled_deadline_ns(NO_WORKER_TIMEOUT_S)
             while now_ns() < deadline:
                 with contextlib.suppress(TimeoutError):
-                    result: tuple[RunEnd, bytes] = await future.result(timeout=CONNECT_TIMEOUT_S)
+                    result: RemoteResult = await future.result(timeout=CONNECT_TIMEOUT_S)
                     return result
                 if await _places(self._client):
                     deadline = scaled_deadline_ns(NO_WORKER_TIMEOUT_S)
@@ -147,33 +165,27 @@ async def _places(client: Client) -> dict[str, int]:
     }
 
 
-async def _run_on_worker(request: str, files: Mapping[str, bytes]) -> tuple[RunEnd, bytes]:
-    """Run a command on this worker. Return its result, and a zip archive of the run's result directory.
+def _error_result(message: str) -> RunEnd:
+    return RunEnd(HarnessError.exit_code, {"error": {"message": message}})
 
-    The archive is b"" if the run passed or stored nothing.
+
+async def _run_on_worker(task: _Task) -> RemoteResult:
+    """Run a task on this worker. Raises _WorkerLostError if Dask has restarted the task.
 
     Dask does not interrupt a cancelled task, so this task polls its own state and stops the run itself.
     """
-    key, words = json.loads(request)
     worker = get_worker()
-    folder = Path(worker.local_directory, key)  # Dask cleans this up if the worker is killed
-    copies = {word: folder / str(number) / Path(word).name for number, word in enumerate(files)}
-    for word, copy in copies.items():
-        copy.parent.mkdir(mode=0o700, parents=True)  # the file may hold passwords
-        write_private(copy, files[word])
-    run = asyncio.create_task(LocalExecutor(1, folder).run([str(copies.get(word, word)) for word in words]))
+    # A task cannot opt out of restarts, so it leaves a mark. The scheduler forgets the mark together with the task.
+    if first_worker := await worker.scheduler.get_metadata(keys=[task.key], default=None):
+        raise _WorkerLostError(first_worker)
+    await worker.scheduler.set_metadata(keys=[task.key], value=worker.address)
+    run = asyncio.create_task(run_parcel(task.parcel, Path(worker.local_directory, task.key).absolute()))
     try:
         while not run.done():
-            if worker.state.tasks[key].state == "cancelled":
-                return RunEnd(HarnessError.exit_code, {"error": {"message": "the run was cancelled"}}), b""
+            if worker.state.tasks[task.key].state == "cancelled":
+                return RemoteResult(_error_result("the run was cancelled"))
             await asyncio.wait([run], timeout=LOOK_S)
-        end = run.result()
-        end = replace(end, document={**end.document, "replay": redacted_command(["outlast", *words])})
-        if end.document.get("verdict") == "pass" or not (store := end.document.get("store")):
-            return end, b""
-        archive = await asyncio.to_thread(shutil.make_archive, str(folder / "store"), "zip", store)
-        return end, Path(archive).read_bytes()
+        return run.result()
     finally:
         run.cancel()
         await asyncio.wait([run])
-        shutil.rmtree(folder, ignore_errors=True)

@@ -110,20 +110,7 @@ class LocalExecutor:
         await self._wait_for_turn()
         folder = self._stores / secrets.token_hex(4)
         arguments = ["outlast._internal.frontends.cli.main", "-q", *words, "--json"]
-        process = await start_outlast(arguments, folder, asyncio.subprocess.DEVNULL, asyncio.subprocess.PIPE)
-        ended = asyncio.ensure_future(process.communicate())
-        try:
-            out, said = await asyncio.shield(ended)
-        except asyncio.CancelledError:
-            with contextlib.suppress(ProcessLookupError):
-                process.terminate()
-                await asyncio.wait([ended], timeout=scaled(END_TIMEOUT_S))
-                process.kill()
-            raise
-        code = process.returncode or 0
-        if code < 0:
-            await sweep()  # a killed run cannot remove its lab's directory
-        return run_end(code, out, said, folder)
+        return await run_module(arguments, folder)
 
     async def _wait_for_turn(self) -> None:
         """Stagger the starts of labs, which also staggers the failovers that follow."""
@@ -131,6 +118,24 @@ class LocalExecutor:
         gap_ns = int(START_GAP_S * NS_PER_S / cores) if self.places > cores and self._running > 1 else 0
         self._start_ns = max(now_ns(), self._start_ns + gap_ns)
         await asyncio.sleep(seconds_until(self._start_ns))
+
+
+async def run_module(arguments: Sequence[str], folder: Path) -> RunEnd:
+    """Run ``python -m ARGUMENTS``, which stores its runs in ``folder``. Cancelling the call stops the process."""
+    process = await start_outlast(arguments, folder, asyncio.subprocess.DEVNULL, asyncio.subprocess.PIPE)
+    ended = asyncio.ensure_future(process.communicate())
+    try:
+        out, said = await asyncio.shield(ended)
+    except asyncio.CancelledError:
+        with contextlib.suppress(ProcessLookupError):
+            process.terminate()
+            await asyncio.wait([ended], timeout=scaled(END_TIMEOUT_S))
+            process.kill()
+        raise
+    code = process.returncode or 0
+    if code < 0:
+        await sweep()  # a killed run cannot remove its lab's directory
+    return run_end(code, out, said, folder)
 
 
 async def start_outlast(

@@ -14,6 +14,7 @@ from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.extras import require
 
 if TYPE_CHECKING:
+    from outlast._internal.base.config import ClusterSpec, DrillSpec
     from outlast._internal.experiments.campaigns.executor import Executor
 
 LOCAL: Final = "local"
@@ -40,6 +41,14 @@ async def executors(where: str, jobs: int | None) -> AsyncIterator[Callable[[Pat
         logging.getLogger(logger).setLevel(logging.CRITICAL)
     async with connected(address) as (client, places):
         yield partial(DaskExecutor, client, jobs or places)
+
+
+def check_can_run(where: str, spec: ClusterSpec, drill: DrillSpec | None = None) -> None:
+    """Raise ConfigError if a run needs something that cannot be sent to the executor ``where``."""
+    if where != LOCAL:
+        from outlast._internal.experiments.run_inputs import RunInputs, files_to_send
+
+        files_to_send(RunInputs(spec, drill))
 
 
 def scheduler_address(where: str) -> str:

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.input_copies import INPUT_COPIES
 from outlast._internal.base.text_encoding import SAVE_AS_UTF8, detect_encoding
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.postgres.builds.install import NEWEST_MAJOR, installed
@@ -42,6 +43,7 @@ class DataFile:
     def at(cls, path: Path) -> DataFile:
         """Return the data file at ``path``, with its format detected from its contents. Raises ConfigError."""
         file = cls(path)
+        path = file._source
         with file._reading():
             if path.is_dir():
                 if not (path / "toc.dat").is_file():
@@ -60,7 +62,12 @@ class DataFile:
         is_archive = head.startswith(b"PGDMP") or head[257:263] == b"ustar\0" or head[257:265] == b"ustar  \0"
         if head.startswith((_GZIP, *_PACKED)) or (is_archive and is_gzipped):
             raise file.error("the file must be decompressed first", hint=_EXPECTED)
-        return file if is_archive else cls(path, detect_encoding(head), is_gzipped)
+        return file if is_archive else cls(file.path, detect_encoding(head), is_gzipped)
+
+    @property
+    def _source(self) -> Path:
+        """Where to read the file. Messages use ``path``, which is the name that the user knows."""
+        return INPUT_COPIES.locate(self.path)
 
     def place(self, line: int) -> str:
         """Return the location of a line, for use in a message."""
@@ -87,7 +94,7 @@ class DataFile:
     def _plain(self) -> Generator[str]:
         with (
             self._reading(),
-            gzip.open(self.path) if self.is_gzipped else self.path.open("rb") as opened,
+            gzip.open(self._source) if self.is_gzipped else self._source.open("rb") as opened,
             io.TextIOWrapper(opened, self.encoding, "surrogateescape", newline="") as text,
         ):
             yield from text
@@ -95,7 +102,7 @@ class DataFile:
     def _restored(self) -> Generator[str]:
         # Without --dbname, pg_restore prints the SQL and connects to no server. The SQL includes the database's own
         # settings only with --create.
-        argv = [self._pg_restore(), "--create", "--file=-", str(self.path)]
+        argv = [self._pg_restore(), "--create", "--file=-", str(self._source)]
         with (
             self._reading(),
             tempfile.TemporaryFile() as errors,
@@ -128,7 +135,7 @@ class DataFile:
         for program in dict.fromkeys(filter(None, map(shutil.which, known))):
             with self._reading():
                 done = subprocess.run(
-                    [program, "--list", str(self.path)],
+                    [program, "--list", str(self._source)],
                     capture_output=True,
                     env=os.environ | {"LC_ALL": "C"},
                     timeout=scaled(_LIST_TIMEOUT_S),
@@ -166,8 +173,9 @@ def raw(text: str) -> bytes:
 
 def stamp(path: str) -> tuple[int, ...]:
     """Return a value that changes when the file, or the pg_dump directory, at ``path`` is rewritten or removed."""
+    source = INPUT_COPIES.locate(Path(path))
     try:
-        status = (Path(path, "toc.dat") if Path(path).is_dir() else Path(path)).stat()
+        status = (source / "toc.dat" if source.is_dir() else source).stat()
     except OSError:
         return ()
     return status.st_ino, status.st_size, status.st_mtime_ns

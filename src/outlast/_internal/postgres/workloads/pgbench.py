@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar, Final
 
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.input_copies import INPUT_COPIES
 from outlast._internal.drill.workloads.parameters import Parameter
 from outlast._internal.postgres.application.settings import PGBENCH, ProgramSettings
 from outlast._internal.postgres.application.workload import ApplicationWorkload
@@ -51,14 +52,20 @@ Without keepalives, a client that waits for a reply never notices that its serve
 """
 
 
+def _parse_script(given: str) -> tuple[Path, int]:
+    """Return the path and the weight in FILE or FILE@WEIGHT."""
+    if weighted := re.fullmatch(r"(.+)@([0-9]+)", given):
+        return Path(weighted[1]), int(weighted[2])
+    return Path(given), 1
+
+
 def _scripts(settings: ProgramSettings) -> list[tuple[str, bytes, int]]:
     """Return the name, text and weight of each script. Raises ConfigError."""
     scripts = []
     for given in settings.scripts:
-        weighted = re.fullmatch(r"(.+)@([0-9]+)", given)
-        path = Path(weighted[1] if weighted else given).expanduser()
+        path, weight = _parse_script(given)
         try:
-            text = path.read_bytes().removeprefix(codecs.BOM_UTF8)
+            text = INPUT_COPIES.locate(path).expanduser().read_bytes().removeprefix(codecs.BOM_UTF8)
             problem = "it is not UTF-8 text" if b"\0" in text else "" if text.strip() else "it is empty"
         except OSError as error:
             problem = str(error.strerror)
@@ -68,7 +75,7 @@ def _scripts(settings: ProgramSettings) -> list[tuple[str, bytes, int]]:
                 key="workload.pgbench.scripts",
                 hint="name a pgbench script, relative to the current directory",
             )
-        scripts.append((path.name, text, int(weighted[2]) if weighted else 1))
+        scripts.append((path.name, text, weight))
     return scripts
 
 
@@ -107,6 +114,16 @@ class PgbenchWorkload(ApplicationWorkload):
                 key="workload.pgbench.scripts",
                 hint="run pgbench as one of workload.command.processes",
             )
+
+    def runs_user_program(self, spec: WorkloadSpec) -> bool:
+        """Return whether there is a setup command, or a script that runs a shell command."""
+        settings = self._settings(spec.params)
+        uses_shell = any(re.search(rb"(?i)\\(set)?shell\b", text) for _, text, _ in _scripts(settings))
+        return uses_shell or bool(settings.setup)
+
+    def user_files(self, spec: WorkloadSpec) -> list[Path]:
+        """Return the user's scripts."""
+        return [_parse_script(given)[0] for given in self._settings(spec.params).scripts]
 
     async def set_up(self, context: LoadContext) -> None:
         """Do nothing. The ``configs`` method creates pgbench's tables, because only it can tell if they are needed."""

@@ -25,7 +25,7 @@ from outlast._internal.drill.run.kept_lab import faults_of, reuse_obstacle
 from outlast._internal.experiments.campaigns.campaign import Campaign, Until
 from outlast._internal.experiments.campaigns.chaos import ALIASES, SCENARIOS
 from outlast._internal.experiments.campaigns.executor import Executor
-from outlast._internal.experiments.campaigns.executor_choice import LOCAL, executors
+from outlast._internal.experiments.campaigns.executor_choice import LOCAL, check_can_run, executors
 from outlast._internal.experiments.campaigns.grid import CELLS_MAX, grid
 from outlast._internal.experiments.campaigns.metrics import serving_metrics
 from outlast._internal.experiments.campaigns.stored_plan import stored_plan
@@ -287,6 +287,10 @@ def _plan(what: Sequence[str], options: CampaignOptions) -> tuple[CampaignPlan, 
 
     resolved = [outlast.__version__, command, cells, *map(resolve, cells)]
     require_acceptance(*chaos_specs, *(spec for _, spec in found))
+    for spec in chaos_specs:
+        check_can_run(options.executor, spec)
+    for drill, spec in found:
+        check_can_run(options.executor, spec, drill)
     if options.reuse_labs:
         _check_reuse(found, options)
         resolved.append("reuse")

@@ -18,6 +18,7 @@ from outlast._internal.drill.run.preflight import preflight
 from outlast._internal.drill.run.prepare import PlannedDrill, plan_drill, prepare_drill
 from outlast._internal.drill.run.request import RunRequest
 from outlast._internal.experiments.campaigns.chaos import ALIASES, SCENARIOS, chaos_drill
+from outlast._internal.experiments.run_inputs import RunInputs, read_inputs
 from outlast._internal.frontends.cli.console import Reporter
 from outlast._internal.frontends.cli.differences import accept_option
 from outlast._internal.frontends.cli.experiments.verdict import show_run
@@ -158,10 +159,14 @@ def plan(
 
     Raises ConfigError or UnavailableError.
     """
-    if options.lab is not None:
-        spec = lookup.attach(options.lab, "load").spec
-    else:
-        spec = with_route(load_cluster(options.system or USUAL, overrides), options.route)
+
+    def read() -> RunInputs:
+        if options.lab is not None:
+            return RunInputs(lookup.attach(options.lab, "load").spec)
+        return RunInputs(with_route(load_cluster(options.system or USUAL, overrides), options.route))
+
+    spec = read_inputs(read).cluster
+    assert spec is not None
     drill = chaos_drill(scenario, duration_s, options.seed, spec)
     planned = plan_drill(replace(drill, route=options.route), spec)
     preflight(planned, spec, is_up=options.lab is not None)

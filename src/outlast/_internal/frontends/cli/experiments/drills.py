@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import shutil
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
@@ -16,6 +17,7 @@ from outlast._internal.base.config.document import Document
 from outlast._internal.base.config.loader import NEEDS_PLACE, drill_document, load_drill_to_run
 from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import ConfigError, UnavailableError, UnsuitableError
+from outlast._internal.base.input_copies import INPUT_COPIES
 from outlast._internal.drill.run.conclude import RunResult
 from outlast._internal.drill.run.drill import run_drill
 from outlast._internal.drill.run.kept_lab import KEPT_LAB
@@ -25,7 +27,8 @@ from outlast._internal.drill.run.request import RunRequest
 from outlast._internal.drill.workloads import WORKLOADS
 from outlast._internal.drill.workloads.programs import RunsProgram
 from outlast._internal.experiments.drill_formats import format_of
-from outlast._internal.experiments.single_drill import plan_requested
+from outlast._internal.experiments.run_inputs import RunInputs, read_inputs
+from outlast._internal.experiments.single_drill import plan_on_cluster, requested_cluster
 from outlast._internal.frontends.cli.console import ERR, OUT, Reporter
 from outlast._internal.frontends.cli.differences import accept_option
 from outlast._internal.frontends.cli.experiments.by_dsn import allow_option, attaching, dsn_option
@@ -255,12 +258,26 @@ def _conclude(reports: Sequence[RunReport | CodeCheckReport], options: DrillOpti
 def plan(name: str, options: RunOptions, overrides: Sequence[str]) -> tuple[PlannedDrill, ClusterSpec]:
     """Return the planned drill and the cluster to run it on. Raises ConfigError or UnavailableError."""
     _, for_drill = split_overrides(overrides)
-    drill = by_hand_drill(for_drill) if name == BY_HAND else load_drill_to_run(name, for_drill)
     request = RunRequest(options.seed, system=options.system, lab=options.lab, overrides=overrides)
+
+    def read() -> RunInputs:
+        drill = by_hand_drill(for_drill) if name == BY_HAND else load_drill_to_run(name, for_drill)
+        with _locating_errors(name, drill, for_drill):
+            return RunInputs(requested_cluster(drill, request), drill)
+
+    inputs = read_inputs(read)
+    assert inputs.drill is not None and inputs.cluster is not None
+    with _locating_errors(name, inputs.drill, for_drill):
+        return plan_on_cluster(inputs.drill, inputs.cluster, request)
+
+
+@contextlib.contextmanager
+def _locating_errors(name: str, drill: DrillSpec, for_drill: Sequence[str]) -> Iterator[None]:
+    """Add the place in the drill's file to a ConfigError, if this machine has that file."""
     try:
-        return plan_requested(drill, request)
+        yield
     except ConfigError as error:
-        if name == BY_HAND:
+        if name == BY_HAND or INPUT_COPIES.is_remote_run:
             raise
         raise _located(error, drill, drill_document(name, for_drill)) from error
 

@@ -23,6 +23,7 @@ from outlast._internal.base.errors import ConfigError, OutlastError
 from outlast._internal.base.registry import default_system
 from outlast._internal.base.wording import plural
 from outlast._internal.experiments.campaigns.executor_choice import LOCAL, executors
+from outlast._internal.experiments.run_inputs import RunInputs, read_inputs
 from outlast._internal.experiments.simulated.batch import BATCH_JSON, RESULT_JSON, run_batch, simulation
 from outlast._internal.experiments.simulated.findings import HEADINGS, scenario_drill
 from outlast._internal.experiments.simulated.search import (
@@ -118,8 +119,9 @@ def replay(options: SearchOptions, what: str) -> int:
 
 def work_on_batch(file: str) -> int:
     """Run the batch of scenarios that a search has written to a file, and print the result."""
+    inputs = read_inputs(lambda: RunInputs(batch=read_text(Path(file))))
     try:
-        batch = BATCH_JSON.validate_json(read_text(Path(file)))
+        batch = BATCH_JSON.validate_json(inputs.batch)
     except ValueError as error:
         raise ConfigError("this batch file was not written by this version of Outlast", file=file) from error
     signals: list[int] = []

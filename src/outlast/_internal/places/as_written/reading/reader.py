@@ -12,6 +12,7 @@ from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.base.config.document import Document
 from outlast._internal.base.config.validate import validate
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.input_copies import INPUT_COPIES, not_sent
 from outlast._internal.deployment.hosts import COLLECTED_PRESET, FIRST_BOOT, Stack
 from outlast._internal.deployment.loose.saving import read_saved_differences
 from outlast._internal.deployment.model.deployment import Deployment
@@ -95,6 +96,8 @@ def read_stack(
         patch: The diffs to apply, by file.
         cluster: The name of the cluster. It is needed only if the files describe several.
     """
+    if INPUT_COPIES.is_remote_run:
+        raise not_sent(paths[0])
     found = find_clusters(paths)
     chosen = found.chosen(cluster)
     with patched(patch or {}).active():

@@ -27,6 +27,8 @@ from outlast._internal.postgres.workloads.drivers.settings import (
 from outlast._internal.postgres.workloads.program import ProgramWorkload
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from outlast._internal.base.config import ClusterSpec, WorkloadSpec
     from outlast._internal.drill.workloads.config import WorkerConfig
     from outlast._internal.lab.interfaces.base import Cluster
@@ -83,6 +85,14 @@ class DriversWorkload(ProgramWorkload):
             )
         chosen_setups(given)
         return own_program(given)
+
+    def runs_user_program(self, spec: WorkloadSpec) -> bool:
+        """Return whether the user's own program runs beside the drivers."""
+        return bool(own_program(spec.params))
+
+    def user_files(self, spec: WorkloadSpec) -> list[Path]:
+        """Return []: the drivers' programs are part of Outlast."""
+        return []
 
     def lost_writes_checker(self, terms: Terms) -> Checker:
         """Return the checker for lost writes (``acked_lost``). It counts lost orders, each of which is two rows."""
