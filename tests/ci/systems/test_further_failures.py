@@ -132,6 +132,16 @@ def test_a_cut_off_vrrp_backup_is_a_remaining_risk_unless_the_address_follows_th
     assert not failures(load_cluster(str(hosts)))["vrrp-backup-cut-off"].unavoidable
 
 
+def test_a_primary_that_keeps_announcing_the_address_is_cut_off_only_until_the_failover(hosts):
+    assert not failures(load_cluster(str(hosts)))["primary-partition"].is_brief
+
+    config = hosts / "db1/etc/keepalived/keepalived.conf"
+    config.write_text(config.read_text().replace("advert_int 1", "advert_int 1\n    garp_master_refresh 5"))
+    failure = failures(load_cluster(str(hosts)))["primary-partition"]
+    assert failure.is_brief
+    assert failure.drill.checks["leader_changes"] == 1
+
+
 def test_a_failover_runs_at_the_observed_wal_rate(hosts):
     assert "failover-at-wal-rate" not in failures(load_cluster(str(hosts)))
     load = failures(with_wal_rate(hosts, 1_000_000))["failover-at-wal-rate"].drill.workload["append"]

@@ -212,10 +212,14 @@ class VrrpInstance:
         return kind, password[:PASSWORD_LENGTH]
 
     @property
+    def announces_regularly(self) -> bool:
+        """Whether the instance keeps announcing its addresses for as long as it holds them."""
+        return number_of(self.inherited("garp_master_refresh")) > 0
+
+    @property
     def announces_again(self) -> bool:
         """Whether the instance repeats its announcement, so that neighbours relearn the address after a split brain."""
-        is_refreshed = number_of(self.inherited("garp_master_refresh")) > 0
-        return is_refreshed or self.inherited("higher_prio_send_advert").is_on
+        return self.announces_regularly or self.inherited("higher_prio_send_advert").is_on
 
     @cached_property
     def group(self) -> KeepalivedStatement | None:

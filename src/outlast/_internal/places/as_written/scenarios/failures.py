@@ -26,7 +26,10 @@ from outlast._internal.places.as_written.scenarios.service_failures import (
     ServiceFailures,
     postgres_starts_at_boot,
 )
-from outlast._internal.places.as_written.scenarios.split_address import backup_cut_off
+from outlast._internal.places.as_written.scenarios.split_address import (
+    allow_for_split_address,
+    backup_cut_off,
+)
 from outlast._internal.places.as_written.section import facts_of
 from outlast._internal.postgres.failures.circumstances import Circumstances
 from outlast._internal.postgres.failures.selection import STALE_NODE
@@ -158,6 +161,9 @@ class StackFailures(FailureCatalog):
     @cached_property
     def circumstances(self) -> Circumstances:
         return circumstances_of(self.spec)
+
+    def partition(self) -> FailureMode:
+        return allow_for_split_address(super().partition(), self.spec)
 
     def partition_heal(self) -> float | str:
         """Return when to heal a partition of the primary.

@@ -1,10 +1,11 @@
-"""Builds the failure in which two keepalived hosts hold the clients' virtual address at once."""
+"""Builds the failures in which two keepalived hosts hold the clients' virtual address at once."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 from typing import Final
 
+from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.places.as_written.production.client_path import entry_addresses, first_holders
@@ -51,3 +52,17 @@ def backup_cut_off(catalog: FailureCatalog) -> FailureMode | UntestedItem | None
         return replace(failure, needs_manual_recovery=catalog.blocked_commits(), extra_outage_s=stall_s)
     failure = catalog.failure(_NAME, _TITLE, [cut], duration_s, {"outage_s": _SHOWN_S})
     return replace(failure, unavoidable=_NO_QUORUM)
+
+
+def allow_for_split_address(partition: FailureMode, spec: ClusterSpec) -> FailureMode:
+    """Return the partition of the primary, healed on schedule if its host keeps taking the clients back.
+
+    Service cannot become steady while that partition lasts, which is the risk that ``backup_cut_off`` reports. The
+    failover, the data and the recovery after the healing are still judged.
+    """
+    address, _ = entry_addresses(spec)[0]
+    peers = [peer for peer in Deployment.of(stack_of(spec)).vrrp_peers if address in peer.addresses]
+    own = [peer for peer in peers if peer.keepalived.host_name == spec.primary().name]
+    if len(peers) > 1 and any(peer.announces_regularly and not peer.follows_primary for peer in own):
+        return replace(partition, is_brief=True)
+    return partition
