@@ -7,9 +7,8 @@ from checkout import CHECKOUT
 from scripted_labs import Happening, proved_duties, report_of
 
 from outlast._internal.assess.experiment import experiment_of
-from outlast._internal.assess.outcome import outcome_of
+from outlast._internal.assess.reading.run import read_outcome
 from outlast._internal.assess.selection import FailureSelection
-from outlast._internal.assess.tour_outcome import needs_detour, with_detour, with_duties
 from outlast._internal.base.config import load_cluster
 from outlast._internal.base.config.writing import written_drill
 from outlast._internal.frontends.cli.main import run
@@ -54,7 +53,7 @@ def test_a_step_refuses_a_key_that_it_cannot_honour(step, setting, tmp_path, cap
 
 def outcome_with(step, duties, **measured):
     end = report_of(step.drill, Happening(duties=duties, **measured))
-    return with_duties(outcome_of(end, step, 1, None), end.document, step)
+    return read_outcome(end, step, 1)
 
 
 def test_a_step_has_a_verdict_only_if_it_decided_every_planned_duty(step):
@@ -69,16 +68,9 @@ def test_a_step_that_ended_early_or_could_not_probe_a_slot_has_no_verdict(step):
     assert "slot a carries on" in outcome_with(step, [*duties, HostDuty("cluster", "slot a carries on")]).gap
 
 
-def test_a_failure_before_the_takeover_is_a_finding_and_calls_for_a_detour(step):
+def test_a_failure_before_the_takeover_is_a_finding(step):
     outcome = outcome_with(step, [HostDuty("a", "follows", "failed", "a did not follow b")])
     assert outcome.found[FindingKind.NO_REJOIN].summary == "a did not follow b"
-    assert needs_detour(outcome, step)
-
-
-def test_a_detour_that_ends_without_a_primary_is_not_hidden_by_the_first_try(step):
-    first = outcome_with(step, [HostDuty("a", "haproxy serves", "failed", "no route")])
-    both = with_detour(first, replace(first, gap="no final read", has_primary=False))
-    assert (both.gap, both.has_primary) == ("no final read", False)
 
 
 @pytest.mark.parametrize(("busy", "states"), [(False, ["failed"]), (True, [])])

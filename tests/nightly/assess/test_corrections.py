@@ -6,7 +6,7 @@ from program import outlast
 from skips import needs
 
 from outlast._internal.assess.experiment import experiment_of
-from outlast._internal.assess.outcome import outcome_of
+from outlast._internal.assess.reading.run import read_outcome
 from outlast._internal.base.config import load_cluster
 from outlast._internal.base.config.writing import written_drill
 from outlast._internal.experiments.campaigns.outcome import RunEnd
@@ -31,7 +31,7 @@ def run_failure(directory, name, rto_s=None):
     drill = directory.with_suffix(".yaml")
     drill.write_text(written_drill(experiment.drill, spec))
     done = outlast("drill", str(drill), "--system", str(directory), "--json", timeout_s=500)
-    outcome = outcome_of(RunEnd(done.code, done.json), experiment, 0, None)
+    outcome = read_outcome(RunEnd(done.code, done.json), experiment, 0, None)
     assert not outcome.gap, done.err
     print(directory.name, outcome.outage_s, outcome.acked_lost, outcome.two_writers_s, outcome.store)
     return outcome

@@ -11,7 +11,7 @@ from skips import needs
 from sound_files import PATRONI, REPMGR, edited, imported, write
 
 from outlast._internal.assess.experiment import experiment_of
-from outlast._internal.assess.outcome import outcome_of
+from outlast._internal.assess.reading.run import read_outcome
 from outlast._internal.base.config import load_cluster
 from outlast._internal.experiments.campaigns.outcome import RunEnd
 from outlast._internal.lab.interfaces.registry import system
@@ -57,7 +57,7 @@ def test_a_run_is_unknown_until_the_differences_are_accepted(tmp_path, cluster):
     # An assessment still learns from such a run.
     spec = load_cluster(cluster)
     experiment = experiment_of(system("patroni").failures(spec)[0], spec, None)
-    assert outcome_of(RunEnd(2, run), experiment, 1, None).open_kinds == frozenset()
+    assert read_outcome(RunEnd(2, run), experiment, 1, None).open_kinds == frozenset()
 
 
 def test_a_campaign_in_which_no_run_could_pass_is_refused(cluster):

@@ -81,6 +81,8 @@ def test_every_option_is_for_the_review_or_listed_here():
         "--in-place",
         "--yes",
         "--resume",
+        "--exitfirst",
+        "--last-failed",
         "--compose",
         "--allow-network",
         "--kubernetes",

@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from outlast._internal.assess.cases import Confirmed, Settings
+from outlast._internal.assess.cases import Confirmed
+from outlast._internal.assess.trials import Settings
 from outlast._internal.base.wording import joined
 from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.results.history.assessment import AssessedFinding, FindingKind

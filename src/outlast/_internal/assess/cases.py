@@ -5,15 +5,16 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from enum import Enum, auto
-from typing import Any, Final
+from typing import Final
 
 from outlast._internal.assess.experiment import Experiment
 from outlast._internal.assess.objectives import is_within_rpo
 from outlast._internal.assess.outcome import DATA_KINDS, RunOutcome
 from outlast._internal.assess.selection import FailureSelection
 from outlast._internal.assess.settling import confirmed_by, corrections_of
+from outlast._internal.assess.trials import ATTEMPTS_MAX, Settings, Trial, TrialIndex
 from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.lab.interfaces.assessment import ObservedSymptom, Remedy
 from outlast._internal.lab.interfaces.registry import system
@@ -26,11 +27,7 @@ from outlast._internal.results.history.assessment import (
 )
 from outlast._internal.results.history.review import ReviewItem
 
-Settings = Mapping[str, object]
-
 SEVERITY: Final = {kind: place for place, kind in enumerate(FindingKind)}
-ATTEMPTS_MAX: Final = 2
-"""The maximum number of inconclusive runs of a drill before Outlast gives up on it."""
 _LUCK_MAX: Final = 0.1
 """The highest acceptable probability that an ineffective fix is verified by luck.
 
@@ -48,44 +45,6 @@ def settings_text(settings: Settings) -> str:
     return " ".join(
         f"{key}={value if isinstance(value, str) else json.dumps(value)}" for key, value in settings.items()
     )
-
-
-@dataclass(slots=True, eq=False)
-class Trial:
-    """One drill on one configuration, with the outcomes of its runs.
-
-    Attributes:
-        settings: The changed settings that the trial tests as a fix, or {} for the user's own configuration.
-        suspected: The kind of finding that the simulation predicted, if the simulation proposed the drill.
-    """
-
-    experiment: Experiment
-    settings: Settings = field(default_factory=dict)
-    suspected: FindingKind | None = None
-    outcomes: list[RunOutcome] = field(default_factory=list)
-    is_running: bool = False
-    file: str = ""
-    started_ns: int = field(default=0, init=False)
-    took_s: float = field(default=0.0, init=False)
-
-    @property
-    def is_complete(self) -> bool:
-        """Whether at least one run reached a verdict on every check."""
-        return any(not outcome.gap for outcome in self.outcomes)
-
-    @property
-    def is_hopeless(self) -> bool:
-        """Whether retrying is pointless: the drill cannot run as given, or ``ATTEMPTS_MAX`` runs were inconclusive."""
-        gaps = [outcome for outcome in self.outcomes if outcome.gap]
-        return len(gaps) >= ATTEMPTS_MAX or any(outcome.is_refused for outcome in gaps)
-
-    def showing(self, kind: FindingKind) -> list[RunOutcome]:
-        """Return the runs that show this kind of finding."""
-        return [outcome for outcome in self.outcomes if kind in outcome.found]
-
-    def judging(self, kind: FindingKind) -> list[RunOutcome]:
-        """Return the runs that were conclusive about this kind of finding: they either showed it or ruled it out."""
-        return [outcome for outcome in self.outcomes if kind not in outcome.open_kinds]
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,11 +80,11 @@ class Attempt:
 
 
 @dataclass(frozen=True, slots=True)
-class _CombinedFix:
-    """The recommended change, and the parts of it that are meant for one failure's findings."""
+class CombinedFix:
+    """The recommended change, and the part of it that is meant for each failure's name and kind of finding."""
 
     change: Remedy
-    parts: Mapping[FindingKind, Remedy]
+    parts: Mapping[tuple[str, FindingKind], Remedy]
 
 
 class FailureCase:
@@ -134,6 +93,8 @@ class FailureCase:
     Args:
         remedied: A function that returns a copy of an experiment with changed cluster settings. It raises
             ConfigError or UnavailableError.
+        settings: The fix that ``experiment`` already has, if this case retests the failure.
+        trials: Where the outcomes of the runs come from.
     """
 
     def __init__(
@@ -143,27 +104,21 @@ class FailureCase:
         remedied: Callable[[Experiment, Settings], Experiment],
         suspicion: Suspicion | None = None,
         selection: FailureSelection | None = None,
+        *,
+        settings: Settings | None = None,
+        review: Sequence[ReviewItem] = (),
+        trials: TrialIndex | None = None,
     ) -> None:
         self.selection = selection or FailureSelection()
         self.experiment = experiment
         self.objectives = objectives
         self.suspicion = suspicion
-        self.first = Trial(experiment, suspected=suspicion.kind if suspicion else None)
+        self.review = review
         self.remedied = remedied
-        self._trials: dict[tuple[str, ...], Trial | str] = {}
+        self.trials = trials or TrialIndex()
+        self.first = self.trials.open(experiment, settings or {}, suspicion.kind if suspicion else None)
+        self._changed: dict[tuple[str, ...], Trial | str] = {}
         self._remedies: dict[FindingKind, Sequence[Remedy]] = {}
-        self.review: Sequence[ReviewItem] = ()
-        self.fix: _CombinedFix | None = None
-        # The next three attributes belong to the whole assessment, so only its first FailureCase uses them. They
-        # hold the corrections from the configuration review, the precautionary settings to add to any fix, and the
-        # rounds of runs that test each proposed fix.
-        self.corrections: Settings = {}
-        self.precautions: Sequence[Remedy] = ()
-        self.rounds: dict[tuple[str, ...], Any] = {}  # the values are _fix.FixRound objects
-
-    def set_fix(self, change: Remedy | None, parts: Mapping[FindingKind, Remedy]) -> None:
-        """Record the recommended change, if there is one, and its parts for this failure's findings."""
-        self.fix = None if change is None else _CombinedFix(change, parts)
 
     @property
     def is_essential(self) -> bool:
@@ -187,34 +142,20 @@ class FailureCase:
         names = filter(None, [self.experiment.drill.name, self.experiment.failure.repeats])
         return any(self.selection.accepts(name, suffix) for name in names)
 
-    @property
-    def is_settled(self) -> bool:
-        """Whether this failure has been tested enough for the assessment to pass, apart from any findings.
-
-        For a failure that ``--accept`` accepts entirely, one run is enough if it shows or rules out at least one
-        kind of finding.
-        """
-        outcomes = self.first.outcomes
-        if any(outcome.is_inapplicable for outcome in outcomes):
-            return True
-        if self.is_accepted_by_name:
-            return any(outcome.is_evidence for outcome in outcomes)
-        return self.first.is_complete and not any(outcome.has_other_failure for outcome in outcomes)
-
     def trial_with(self, settings: Settings) -> Trial | str:
         """Return the trial of this failure with changed settings, or the reason why that trial cannot run.
 
         Trials are cached, so all findings of this failure share them.
         """
         key = setting_texts(settings)
-        if key not in self._trials:
+        if key not in self._changed:
             try:
-                self._trials[key] = Trial(
-                    self.remedied(self.experiment, settings), settings, self.first.suspected
-                )
+                experiment = self.remedied(self.experiment, settings)
             except (ConfigError, UnavailableError) as error:
-                self._trials[key] = error.message
-        return self._trials[key]
+                self._changed[key] = error.message
+            else:
+                self._changed[key] = self.trials.open(experiment, settings, self.first.suspected)
+        return self._changed[key]
 
     def remedies_for(self, symptom: ObservedSymptom) -> Sequence[Remedy]:
         """Return the fixes that the cluster manager's plugin proposes for a symptom.
@@ -269,6 +210,11 @@ class Confirmed:
 
     case: FailureCase
     kind: FindingKind
+
+    @property
+    def key(self) -> tuple[str, FindingKind]:
+        """The failure's name and the kind, which identify this finding under any settings."""
+        return self.case.experiment.drill.name, self.kind
 
     @property
     def worst(self) -> RunOutcome:
@@ -372,26 +318,27 @@ class Confirmed:
         """Return the correction of the warnings that predicted this finding, then the system's remedies by size.
 
         There are none if the simulation proposed the failure, the user accepts it, the downtime is unavoidable, or
-        the assessment tests the user's client program.
+        the assessment tests the user's client program or stops at its first finding.
 
         There are also none if the configuration stops writes on purpose (``intended_wait``). A fix for that
         downtime would give up durability, and the fix for the resulting data loss would bring the downtime back.
         """
         if self.case.suspicion or self._is_covered_by_accept or self.is_risk or self.intended_wait:
             return ()
-        if self.case.experiment.program:
+        if self.case.experiment.program or self.case.selection.exits_first:
             return ()
         return (*corrections_of(self.predictions), *self.case.remedies_for(self.symptom))
 
-    def remedy(self) -> tuple[Remedy, Attempt] | None:
+    def remedy(self, fix: CombinedFix | None = None) -> tuple[Remedy, Attempt] | None:
         """Return the remedy to report for this finding, with its test result, or None if there is no viable remedy.
 
         An assessment may recommend one combined change for all findings. If it does, and this finding fails the
         assessment, the remedy is the part of the change that addresses this finding. If no part does, the remedy is
         the whole change. In all other cases, the remedy is the smallest candidate that no run has refuted.
         """
-        if (fix := self.case.fix) and not self.is_accepted:
-            attempt, own = self.attempt(fix.change.settings), fix.parts.get(self.kind)
+        if fix and not self.is_accepted:
+            attempt = self.attempt(fix.change.settings)
+            own = fix.parts.get(self.key)
             if attempt.proof is Proof.FAILED or (own is None and attempt.proof is Proof.OPEN):
                 return None
             own = own if own and own.settings else fix.change
@@ -415,17 +362,18 @@ class Confirmed:
         for outcome in trial.outcomes:
             if objection := self.case.lost_recovery(trial.experiment) or self._objection(outcome):
                 return Attempt(Proof.FAILED, objection, trial, outcome)
-        doubts = [self._inconclusive_reason(outcome, trial.experiment) for outcome in trial.outcomes]
+        runs = [run for run in trial.outcomes if run.detour in ("", self.worst.detour)]
+        doubts = [self._inconclusive_reason(run, trial.experiment) for run in runs]
         clean, needed = doubts.count(""), self._clean_runs_needed
         if 0 < clean < needed and not trial.is_hopeless:
             result = f"it shows only sometimes, so {needed} clean runs are needed; there were {clean}"
             return Attempt(Proof.OPEN, result, trial)
         if clean >= needed:
-            outcome = trial.outcomes[doubts.index("")]
+            outcome = runs[doubts.index("")]
             return Attempt(Proof.VERIFIED, self._success(outcome, trial.experiment), trial, outcome)
         if not doubts:
             return Attempt(Proof.OPEN, "not run: the assessment ended first", trial)
-        proof = Proof.FAILED if trial.is_hopeless or len(doubts) >= ATTEMPTS_MAX else Proof.OPEN
+        proof = Proof.FAILED if trial.is_hopeless or len(trial.attempts) >= ATTEMPTS_MAX else Proof.OPEN
         return Attempt(proof, f"the run was inconclusive: {[*filter(None, doubts)][-1]}", trial)
 
     @property
@@ -476,7 +424,7 @@ class Confirmed:
         return ". ".join([", ".join(parts), *others])
 
 
-def grouped(cases: Iterable[FailureCase]) -> list[list[Confirmed]]:
+def grouped(cases: Iterable[FailureCase], fix: CombinedFix | None = None) -> list[list[Confirmed]]:
     """Group findings by kind and remedy. Groups that fail the assessment come first, the most severe first.
 
     Data losses with different causes stay in separate groups. Accepted findings are kept apart from the others, and
@@ -487,7 +435,7 @@ def grouped(cases: Iterable[FailureCase]) -> list[list[Confirmed]]:
     """
     groups: dict[object, list[tuple[tuple[bool, bool, float], Confirmed]]] = {}
     for finding in (finding for case in cases for finding in case.findings()):
-        chosen = finding.remedy()
+        chosen = finding.remedy(fix)
         if chosen is None:
             offered = tuple(setting_texts(candidate.settings) for candidate in finding.candidates())
             rules = finding.worst.found[finding.kind].rules
@@ -508,29 +456,3 @@ def grouped(cases: Iterable[FailureCase]) -> list[list[Confirmed]]:
         [finding for _, finding in sorted(group, key=lambda ranked: ranked[0])] for group in groups.values()
     ]
     return sorted(members, key=lambda group: (group[0].is_accepted, SEVERITY[group[0].kind]))
-
-
-def combination(groups: Sequence[Sequence[Confirmed]]) -> tuple[Remedy, list[Confirmed]] | None:
-    """Merge the verified remedies into one change, and return it with the findings that it must remove.
-
-    Return None if no remedy is verified. If two remedies set the same key, use the value from the remedy that more
-    findings list as a candidate.
-    """
-    leads = [group[0] for group in groups if not group[0].is_accepted]
-    chosen = [
-        (lead, tried[0]) for lead in leads if (tried := lead.remedy()) and tried[1].proof is Proof.VERIFIED
-    ]
-    if not chosen:
-        return None
-    offered = [[candidate.settings for candidate in lead.candidates()] for lead, _ in chosen]
-    remedies = sorted(
-        (remedy for _, remedy in chosen),
-        key=lambda remedy: -sum(remedy.settings in candidates for candidates in offered),
-    )
-    settings: dict[str, object] = {}
-    costs: dict[str, None] = {}
-    for remedy in remedies:
-        if remedy.settings.keys() - settings.keys():
-            settings |= {key: value for key, value in remedy.settings.items() if key not in settings}
-            costs[remedy.cost] = None
-    return Remedy(settings, " ".join(costs)), [lead for lead, _ in chosen]

@@ -6,17 +6,23 @@ import re
 from collections.abc import Iterator, Sequence
 
 from outlast._internal.assess.cases import FailureCase, settings_text
-from outlast._internal.assess.fix import cannot_start, failing, listed, rounds_of
+from outlast._internal.assess.fix import FixProposal
+from outlast._internal.assess.judge import standard_cases, unaccepted_findings
+from outlast._internal.assess.repeats import cannot_start
 from outlast._internal.assess.result import rpo_caveat
 from outlast._internal.base.lab_differences import FAILING_ARCHIVER
 from outlast._internal.results.history.features import FeatureKind
 
 
-def run_caveats(cases: Sequence[FailureCase]) -> Iterator[str]:
+def run_caveats(cases: Sequence[FailureCase], proposal: FixProposal) -> Iterator[str]:
     """Yield an assessment's warnings, such as errors in its runs, things left unchecked and risks of a partial fix."""
     runs = [run for case in cases for run in case.first.outcomes]
     if cluster_errors := [run.error for run in runs if run.is_cluster_error]:
-        what = "The cluster does not start" if cannot_start(listed(cases)) else "A run ended with an error"
+        what = (
+            "The cluster does not start"
+            if cannot_start(standard_cases(cases))
+            else "A run ended with an error"
+        )
         lines = re.sub(r"(?<![:.])\n(?=\S)", "; ", cluster_errors[0])
         yield f"{what}. {' '.join(lines.split())}"
     if program_errors := [run.error for run in runs if run.is_program_error]:
@@ -35,20 +41,20 @@ def run_caveats(cases: Sequence[FailureCase]) -> Iterator[str]:
     if cases[0].experiment.program and cases[0].objectives.rto_s is None:
         limit_s = max(case.experiment.recovery_limit_s for case in cases)
         yield f"Without --rto, your program was allowed up to {limit_s:g} s of downtime."
-    yield from _side_effects(cases)
+    yield from _side_effects(cases, proposal)
     yield from rpo_caveat(cases)
 
 
-def _side_effects(cases: Sequence[FailureCase]) -> Iterator[str]:
+def _side_effects(cases: Sequence[FailureCase], proposal: FixProposal) -> Iterator[str]:
     """Yield a warning for each new problem that appears if the user applies only a part of the fix.
 
     The fix is built up and tested in rounds. A problem is new if an earlier round found it and the runs without the
     fix did not.
     """
-    known = {(finding.case.experiment.drill.name, finding.kind) for finding in failing(cases)}
-    for earlier in rounds_of(cases)[:-1]:
-        for finding in failing(list(earlier.cases.values())):
-            if (finding.case.experiment.drill.name, finding.kind) not in known:
+    known = {finding.key for finding in unaccepted_findings(cases)}
+    for earlier in proposal.rounds[:-1]:
+        for finding in earlier.findings:
+            if finding.key not in known:
                 summary = finding.worst.found[finding.kind].summary
                 yield (
                     f"Apply the whole change. With only {settings_text(earlier.remedy.settings)}, another failure "

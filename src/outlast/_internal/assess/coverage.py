@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from outlast._internal.assess.cases import FailureCase
-from outlast._internal.assess.fix import failing
+from outlast._internal.assess.judge import unaccepted_findings
 from outlast._internal.assess.plan import RunnablePlan
 from outlast._internal.results.history.coverage import WHOLE_CLUSTER, HostDuty, combined, risks_only_downtime
 
@@ -47,10 +47,8 @@ def _excuses_probes(step: FailureCase) -> bool:
 
 def _duties_of(case: FailureCase) -> Iterator[HostDuty]:
     runs = case.first.outcomes
-    is_tolerated = bool(case.findings()) and not failing([case])
-    decided = [
-        duty for run in runs for duty in run.duties if duty.state != "untested" or not duty.is_testable
-    ]
+    is_tolerated = bool(case.findings()) and not unaccepted_findings([case])
+    decided = [duty for run in runs for duty in run.duties if duty.is_decided]
     for duty in decided:
         yield replace(duty, is_accepted=is_tolerated and duty.state == "failed")
     has_failed = any(duty.state == "failed" for duty in decided)

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Final
 
-from outlast._internal.assess.cases import Settings, setting_texts
+from outlast._internal.assess.cases import setting_texts
+from outlast._internal.assess.trials import Settings
 from outlast._internal.results.history.assessment import Assessment, ConfigChange, TriedRemedy
 from outlast._internal.results.history.review import REVIEW_KEY
 
@@ -26,14 +28,15 @@ class PatchWriter:
         self._changes = changes
         self._known: dict[tuple[str, ...], tuple[ConfigChange, ...]] = {}
 
-    def completed(self, assessment: Assessment) -> Assessment:
-        """Return the assessment with its diffs and steps."""
-        findings = tuple(
-            replace(finding, remedy=self._with_changes(finding.remedy)) for finding in assessment.findings
-        )
-        return replace(
-            assessment, findings=findings, recommendation=self._with_changes(assessment.recommendation)
-        )
+    def completed(self, assessment: Assessment, *, only_cached: bool = False) -> Assessment:
+        """Return the assessment with its diffs and steps.
+
+        Args:
+            only_cached: Whether to leave out those that have yet to be computed, and so to return at once.
+        """
+        complete = partial(self._with_changes, only_cached=only_cached)
+        findings = tuple(replace(finding, remedy=complete(finding.remedy)) for finding in assessment.findings)
+        return replace(assessment, findings=findings, recommendation=complete(assessment.recommendation))
 
     def stored(self, assessment: Assessment) -> Assessment:
         """Return the assessment with its diffs and steps, and write any recommended diffs to ``fix.patch``."""
@@ -45,10 +48,10 @@ class PatchWriter:
         file.write_bytes(patch.encode())
         return replace(assessment, patch_file=str(file))
 
-    def _with_changes(self, remedy: TriedRemedy | None) -> TriedRemedy | None:
+    def _with_changes(self, remedy: TriedRemedy | None, *, only_cached: bool) -> TriedRemedy | None:
         if remedy is None:
             return None
         settings = {**remedy.settings, **(CORRECTIONS if remedy.corrects_review else {})}
-        if (key := setting_texts(settings)) not in self._known:
+        if (key := setting_texts(settings)) not in self._known and not only_cached:
             self._known[key] = self._changes(settings)
-        return replace(remedy, changes=self._known[key])
+        return replace(remedy, changes=self._known.get(key, ()))

@@ -15,8 +15,6 @@ from outlast._internal.assess.place import PlacedRun
 from outlast._internal.assess.program import (
     beside_unfaulted,
     broken_invariants,
-    may_be_starved,
-    noting_starved,
 )
 from outlast._internal.base.config import ClusterSpec
 from outlast._internal.base.config.writing import written_drill
@@ -49,8 +47,6 @@ class ProgramLabs(LabPlace):
         super().__init__()
         self._program, self._assess_only = program, assess_only
         self._control: asyncio.Task[RunEnd] | None = None
-        self._alone = asyncio.Lock()
-        self._endings: list[asyncio.Event] = []
         self._checked: asyncio.Task[RunEnd] | None = None
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode]:
@@ -82,31 +78,20 @@ class ProgramLabs(LabPlace):
     async def run(self, run: PlacedRun) -> RunEnd:
         has_failed = self._control is not None and self._control.done() and self._has_control_beside
         if self._control is None or has_failed:
+            if (
+                self._control is None
+            ):  # a killed assessment leaves the profile of a control that no longer runs
+                (self.store / "control.json").unlink(missing_ok=True)
             duration_s = _BESIDE_S if self._has_control_beside else _ALONE_S
             self._control = self._without_fault("control", run, duration_s, self._control_option)
         if not self._has_control_beside:
             await asyncio.shield(self._control)
-        end = await self._faulted([*self._arguments(run), *self._control_option])
+        end = await self.executor.run([*self._arguments(run), *self._control_option])
         if not broken_invariants(end):
             return end
         # The invariants are checked only at the end of a run, which the control does not reach in time.
         self._checked = self._checked or self._without_fault("control-of-invariants", run, _INVARIANTS_S, [])
         return beside_unfaulted(end, await asyncio.shield(self._checked))
-
-    async def _faulted(self, arguments: list[str]) -> RunEnd:
-        """Run a drill. If the other copies of the program may have starved it, judge a second run without them."""
-        async with self._alone:
-            self._endings.append(ended := asyncio.Event())
-        try:
-            end = await self.executor.run(arguments)
-        finally:
-            ended.set()
-        if not (self._has_control_beside and self._endings[1:] and may_be_starved(end)):
-            return end
-        async with self._alone:
-            for other in self._endings:
-                await other.wait()
-            return noting_starved(await self.executor.run(arguments), end)
 
     def _without_fault(
         self, name: str, like: PlacedRun, duration_s: float, options: list[str]

@@ -29,10 +29,12 @@ class StartForecast:
     Attributes:
         differences: How this machine's programs differ from those of the user's hosts.
         error: Why the cluster starts only with the review's corrections, or "".
+        versions: The version of each program that a lab will run, as far as it is known.
     """
 
     differences: tuple[LabDifference, ...] = ()
     error: str = ""
+    versions: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -2,27 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final, Literal
 
 from outlast._internal.assess.advice import NO_KNOWN_SETTING, ReportAdvice
 from outlast._internal.assess.cases import (
     SEVERITY,
+    CombinedFix,
     Confirmed,
     FailureCase,
     Proof,
-    Settings,
-    Trial,
     grouped,
     settings_text,
 )
-from outlast._internal.assess.fix import FixRound, cannot_start, failing, listed, rounds_of
+from outlast._internal.assess.fix import FixProposal, FixRound
+from outlast._internal.assess.judge import is_tested, standard_cases, unaccepted_findings
 from outlast._internal.assess.outcome import RunOutcome
+from outlast._internal.assess.repeats import cannot_start
 from outlast._internal.assess.settling import differences_to_check, predicted_advice, predicted_cause
+from outlast._internal.assess.trials import Settings, Trial
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.base.wording import joined, sentence
 from outlast._internal.results.history.assessment import (
+    DOWNTIME_KINDS,
     AssessedFinding,
     FindingKind,
     TestedFailure,
@@ -31,7 +34,7 @@ from outlast._internal.results.history.assessment import (
 )
 from outlast._internal.results.history.review import REVIEW_KEY, ReviewItem
 
-Ended = Literal["complete", "budget", "interrupted", "stopped"]
+Ended = Literal["complete", "budget", "interrupted", "stopped", "exitfirst"]
 
 _SUSPECTED: Final = {
     FindingKind.LOST_WRITES: "Committed writes were lost in the simulation",
@@ -44,6 +47,7 @@ _SUSPECTED: Final = {
 _ENDED_BEFORE: Final = {
     "interrupted": "the assessment was interrupted",
     "stopped": "the assessment had to stop",
+    "exitfirst": "--exitfirst ended the assessment",
 }
 _SEE_DUTY: Final = "Correct what the failed duty names, and assess again."
 _CUT_SHORT: Final = "Writes did not resume unaided, but Outlast did not wait for as long as your RTO"
@@ -52,13 +56,17 @@ _ONLY_ON_REUSED_LAB: Final = (
 )
 
 
-def findings_of(cases: Sequence[FailureCase], seed: int) -> tuple[AssessedFinding, ...]:
+def list_findings(
+    cases: Sequence[FailureCase], proposal: FixProposal, seed: int
+) -> tuple[AssessedFinding, ...]:
     """Return the confirmed findings, followed by one entry for each kind of unconfirmed simulation finding."""
-    is_harmless, left = _does_no_harm(cases), _causes_left(cases)
+    is_harmless = _does_no_harm(cases, proposal)
     advice = ReportAdvice()
     # Register the recommended change first, so that its settings take precedence over other advice.
-    _recommended(cases, advice)
-    confirmed = [_confirmed(group, left, advice, is_harmless=is_harmless) for group in grouped(cases)]
+    _recommended(cases, proposal, advice)
+    confirmed = [
+        _confirmed(group, proposal, advice, is_harmless=is_harmless) for group in grouped(cases, proposal.fix)
+    ]
     suspects: dict[FindingKind, list[FailureCase]] = {}
     for case in cases:
         if (kind := case.first.suspected) and not case.first.showing(kind):
@@ -77,13 +85,15 @@ def _replay(trial: Trial | None, seed: int) -> str:
 
 
 def _confirmed(
-    group: Sequence[Confirmed], left: Container[object], advice: ReportAdvice, *, is_harmless: bool
+    group: Sequence[Confirmed], proposal: FixProposal, advice: ReportAdvice, *, is_harmless: bool
 ) -> AssessedFinding:
     lead = group[0]
     trial, worst = lead.case.first, lead.worst
-    sighting = worst.found[lead.kind]
-    remedy = None if (lead.kind, sighting.rules) in left else _remedy(lead, is_harmless=is_harmless)
-    no_remedy = advice.adopt(remedy.settings) if remedy else _no_remedy(lead, advice)
+    sighting = replace(worst.found[lead.kind], summary=_summary_with_detours(lead))
+    remedy = None
+    if (lead.kind, sighting.rules) not in _causes_left(proposal):
+        remedy = _remedy(lead, proposal.fix, is_harmless=is_harmless)
+    no_remedy = advice.adopt(remedy.settings) if remedy else _no_remedy(lead, proposal.fix, advice)
     if reason := lead.intended_wait:
         summary = f"Writes stopped for {lead.size(worst):.1f} s, and by design only a repair ends that"
         sighting = replace(sighting, summary=summary, cause=sentence(reason[0].upper() + reason[1:]))
@@ -121,8 +131,16 @@ def _confirmed(
     )
 
 
-def _remedy(finding: Confirmed, *, is_harmless: bool) -> TriedRemedy | None:
-    if (chosen := finding.remedy()) is None:
+def _summary_with_detours(finding: Confirmed) -> str:
+    """Return the worst run's summary, and that of a run for each other node that the same step lost."""
+    by_detour: dict[str, str] = {}
+    for run in (finding.worst, *finding.case.first.showing(finding.kind)):
+        by_detour.setdefault(run.detour, run.found[finding.kind].summary)
+    return "; ".join(dict.fromkeys(by_detour.values()))
+
+
+def _remedy(finding: Confirmed, fix: CombinedFix | None = None, *, is_harmless: bool) -> TriedRemedy | None:
+    if (chosen := finding.remedy(fix)) is None:
         return None
     remedy, attempt = chosen
     outcome, result, is_gone = attempt.outcome, attempt.result, attempt.proof is Proof.VERIFIED
@@ -144,7 +162,7 @@ def _remedy(finding: Confirmed, *, is_harmless: bool) -> TriedRemedy | None:
     )
 
 
-def _no_remedy(finding: Confirmed, advice: ReportAdvice) -> str:
+def _no_remedy(finding: Confirmed, fix: CombinedFix | None, advice: ReportAdvice) -> str:
     if finding.case.experiment.program:
         return finding.worst.found[finding.kind].advice
     if finding.is_risk:
@@ -155,8 +173,9 @@ def _no_remedy(finding: Confirmed, advice: ReportAdvice) -> str:
         return f"No fix was sought, because you accept this {what}."
     if finding.case.suspicion is not None:
         return advice.without_remedy(finding) or "Fixes are tested only for the failures of the list."
-    fix = finding.case.fix
-    remedies = [fix.change] if fix and finding.kind in fix.parts else finding.candidates()
+    if finding.case.selection.exits_first:
+        return "No fix was sought, because of --exitfirst."
+    remedies = [fix.change] if fix and finding.key in fix.parts else finding.candidates()
     tried, disproved = [], set[str]()
     for remedy in remedies:
         attempt = finding.attempt(remedy.settings)
@@ -190,12 +209,12 @@ def _suspected(kind: FindingKind, cases: Sequence[FailureCase], seed: int) -> As
     )
 
 
-def recommendation_of(cases: Sequence[FailureCase]) -> TriedRemedy | None:
+def recommend_change(cases: Sequence[FailureCase], proposal: FixProposal) -> TriedRemedy | None:
     """Return the recommended configuration change, which addresses all findings together, or None.
 
     It is marked as verified only if the standard failures were run again with the change and passed.
     """
-    return _recommended(cases, ReportAdvice())
+    return _recommended(cases, proposal, ReportAdvice())
 
 
 def tested_of(cases: Sequence[FailureCase]) -> tuple[TestedFailure, ...]:
@@ -211,8 +230,8 @@ def _tested(case: FailureCase, runs: Sequence[RunOutcome]) -> TestedFailure:
     experiment, trial = case.experiment, case.first
     worst = max(runs, key=lambda run: (run.acked_lost or 0, len(run.found)))
     losses = trial.showing(FindingKind.LOST_WRITES)
-    # Prefer the outages of conclusive runs, because overload may have prolonged the others.
-    timed = [run for run in runs if not run.gap] or runs
+    # Overload may have prolonged the outage of an inconclusive run, unless that outage is one of its findings.
+    timed = [run for run in runs if not run.gap or run.found.keys() & DOWNTIME_KINDS] or runs
     outage_s = max((run.outage_s for run in timed if run.outage_s is not None), default=None)
     row = TestedFailure(
         name=experiment.drill.name,
@@ -227,7 +246,7 @@ def _tested(case: FailureCase, runs: Sequence[RunOutcome]) -> TestedFailure:
         meets_rto=None,
         replay=_replay(trial, worst.seed),
         store=worst.store,
-        fails_with=tuple(finding.kind for finding in failing([case])),
+        fails_with=tuple(finding.kind for finding in unaccepted_findings([case])),
         outage_ended=all(run.outage_ended for run in timed),
         recovery_s=max((run.recovery_s for run in timed if run.recovery_s is not None), default=None),
         accepted=case.is_accepted_by_name,
@@ -281,7 +300,7 @@ def _was_cut_short(case: FailureCase, run: RunOutcome) -> bool:
 def untested_of(cases: Sequence[FailureCase], ended: Ended) -> Iterator[UntestedItem]:
     """Yield each failure without a usable run, with the reason. Skip the simulation's proposals that never ran."""
     no_time = _ENDED_BEFORE.get(ended, "the time budget ran out")
-    has_no_start = cannot_start(listed(cases))  # a warning gives the cause
+    has_no_start = cannot_start(standard_cases(cases))  # a warning gives the cause
     if has_no_start:
         is_programs = any(run.is_program_error for case in cases for run in case.first.outcomes)
         no_time = f"{'your program' if is_programs else 'the cluster'} does not start"
@@ -314,21 +333,25 @@ def rpo_caveat(cases: Sequence[FailureCase]) -> Iterator[str]:
         )
 
 
-def _recommended(cases: Sequence[FailureCase], advice: ReportAdvice) -> TriedRemedy | None:
+def _recommended(
+    cases: Sequence[FailureCase], proposal: FixProposal, advice: ReportAdvice
+) -> TriedRemedy | None:
     """Return the latest proposed change with its test results, or None if there is none or it fixed nothing."""
-    if not (rounds := rounds_of(cases)):
+    if not proposal.rounds:
         return None
-    last, before = rounds[-1], listed(cases)
+    last, before = proposal.rounds[-1], standard_cases(cases)
     settings, after = last.remedy.settings, list(last.cases.values())
-    attempts = [finding.attempt(settings) for finding in failing(before)]
+    attempts = [finding.attempt(settings) for finding in unaccepted_findings(before)]
     if REVIEW_KEY not in settings and all(attempt.proof is Proof.FAILED for attempt in attempts):
         return None
     runs = [run for case in after for run in case.first.outcomes]
     advice.adopt(settings)
-    problems = [*_lost_recovery(before, last), *last.refused, *_remaining(failing(after), advice)]
+    problems = [*_lost_recovery(before, last), *last.refused, *_remaining(unaccepted_findings(after), advice)]
     if cannot_start(after):
         problems.append(f"The changed cluster does not start: {runs[-1].gap}")
-    done = sum(case.first.is_complete or case.is_settled or bool(failing([case])) for case in after)
+    done = sum(
+        case.first.is_complete or is_tested(case) or bool(unaccepted_findings([case])) for case in after
+    )
     if done < len(after) or not (problems or last.is_complete):
         judged = f"Only {done} of the {len(after)} failures have" if done else "No failure has"
         problems.append(f"{judged} a verdict with this change")
@@ -358,28 +381,29 @@ def _success(after: Sequence[FailureCase]) -> str:
     return f"With this change, all {len(after)} failures met your objectives{caveat}"
 
 
-def _does_no_harm(cases: Sequence[FailureCase]) -> bool:
+def _does_no_harm(cases: Sequence[FailureCase], proposal: FixProposal) -> bool:
     """Return whether every standard failure has run with the proposed change, and no new finding has appeared."""
-    if not (rounds := rounds_of(cases)) or not rounds[-1].is_complete or cases[0].selection.is_shortened:
+    rounds = proposal.rounds
+    if not rounds or not rounds[-1].is_complete or cases[0].selection.is_shortened:
         return False
-    before = {case.experiment.drill.name: case for case in listed(cases)}
-    for finding in failing(list(rounds[-1].cases.values())):
+    before = {case.experiment.drill.name: case for case in standard_cases(cases)}
+    for finding in rounds[-1].findings:
         case = before.get(finding.case.experiment.drill.name)
         was_accepted = case is not None and any(
             earlier.kind is finding.kind and earlier.is_accepted for earlier in case.findings()
         )
         if case is None or was_accepted or not case.had_originally(finding.kind, finding.worst):
             return False
-    return not any(_lost_recovery(listed(cases), rounds[-1]))
+    return not any(_lost_recovery(standard_cases(cases), rounds[-1]))
 
 
-def _causes_left(cases: Sequence[FailureCase]) -> set[tuple[FindingKind, tuple[str, ...]]]:
+def _causes_left(proposal: FixProposal) -> set[tuple[FindingKind, tuple[str, ...]]]:
     """Return the kind and the causes of each finding that still occurs with the proposed change.
 
     The report offers no remedy for a finding with such a kind and causes, even if the finding's own failure scenario
     passed with the change. Another scenario still shows the same cause, so that pass may have been luck.
     """
-    left = (finding for last in rounds_of(cases)[-1:] for finding in failing(list(last.cases.values())))
+    left = unaccepted_findings(proposal.retested)
     return {(finding.kind, rules) for finding in left if (rules := finding.worst.found[finding.kind].rules)}
 
 
@@ -422,8 +446,10 @@ def server_review_of(cases: Sequence[FailureCase], known: Sequence[ReviewItem]) 
 
     Each run repeats the checks, perhaps under another primary, so only the run with the most errors is quoted.
     """
-    own = [case for case in listed(cases) if not case.experiment.program]
-    reviews = [run.server_review for case in own for run in case.first.outcomes if run.store]
-    worst = max(reviews, key=lambda items: sum(item.severity == "error" for item in items), default=())
     reported = {item.rule for item in known if item.severity != "note"}
-    return tuple(item for item in worst if item.rule not in reported)
+    reviews = []
+    for case in standard_cases(cases):
+        for run in case.first.outcomes:
+            if run.store and not case.experiment.program:
+                reviews.append(tuple(item for item in run.server_review if item.rule not in reported))
+    return max(reviews, key=lambda items: sum(item.severity == "error" for item in items), default=())

@@ -13,11 +13,9 @@ from typing import Final
 
 from outlast._internal.assess import result, suspects
 from outlast._internal.assess.budget import TimeBudget, clock_time
-from outlast._internal.assess.cases import (
-    Trial,
-)
+from outlast._internal.assess.cases import FailureCase
 from outlast._internal.assess.drill_files import DrillFiles
-from outlast._internal.assess.fix import cannot_start, failing, listed, obsolete
+from outlast._internal.assess.judge import standard_cases, unaccepted_findings
 from outlast._internal.assess.lab_place import LabPlace
 from outlast._internal.assess.patch_writer import PatchWriter
 from outlast._internal.assess.place import (
@@ -25,13 +23,17 @@ from outlast._internal.assess.place import (
     PlaceUnusableError,
 )
 from outlast._internal.assess.plan import RunnablePlan
-from outlast._internal.assess.schedule import next_trial
+from outlast._internal.assess.record import FinishedRun, open_journal
+from outlast._internal.assess.repeats import PendingTrial, cannot_start
+from outlast._internal.assess.schedule import choose_run, has_exited_first, list_wanted_runs
 from outlast._internal.assess.state import AssessmentState
 from outlast._internal.assess.status import TrialStatus, statuses
-from outlast._internal.assess.trials import run_trial
+from outlast._internal.assess.stored_proposals import load_proposals, save_proposals
+from outlast._internal.assess.trial_run import describe_end, describe_start, run_trial
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.config.writing import written
 from outlast._internal.base.private_files import write_private
+from outlast._internal.base.wording import plural
 from outlast._internal.experiments.campaigns.executor import Executor
 from outlast._internal.experiments.campaigns.outcome import RunEnd
 from outlast._internal.lab.interfaces.registry import system
@@ -40,6 +42,7 @@ from outlast._internal.results.history.assessment import (
     UntestedItem,
 )
 from outlast._internal.results.history.assessment_store import in_use, save_assessment
+from outlast._internal.results.history.journal import Journal
 from outlast._internal.results.history.store import is_stored
 
 _SEARCH_MAX_S: Final = 20.0
@@ -66,31 +69,36 @@ class PlanRunner:
         self._patches = PatchWriter(request.changes)
         self._activity = ""
         self._has_told_verdict = False
+        self._saved: Assessment | None = None
 
     @cached_property
     def _files(self) -> DrillFiles:
-        return DrillFiles(self._place.store)
+        return DrillFiles(self._place.store, [experiment.drill.name for experiment in self._plan.experiments])
+
+    @cached_property
+    def _journal(self) -> Journal[FinishedRun]:
+        return open_journal(self._place.store)
 
     async def run(self) -> Assessment:
-        """Run to the end, and store the result. When cancelled, remove every lab and return the findings so far."""
+        """Run to the end, and store the result. When cancelled, remove every lab and return the findings so far.
+
+        The runs that the store's journal already has are not made again.
+        """
         store = self._place.store
         with in_use(store), contextlib.ExitStack() as cleanup:
             cleanup.callback(self._files.remove_secrets)
-            (store / "drills").mkdir()
+            (store / "drills").mkdir(exist_ok=True)
             write_private(store / "cluster.yaml", written(self._plan.spec))
-            ended: result.Ended = "budget"
+            self._read_journal()
+            is_interrupted = False
             try:
                 await self._run_at_place()
             except asyncio.CancelledError:
-                ended = "interrupted"
-            if self._state.is_complete:
-                ended = "complete"
-            elif self._state.stop and ended != "interrupted":
-                ended = "stopped"
+                is_interrupted = True
             for folder in (store / "runs").glob("*/"):
                 if not any(map(is_stored, folder.glob("*/"))):
                     shutil.rmtree(folder, ignore_errors=True)  # a run that was cut short
-            assessment = self._patches.stored(self._state.assessment(ended, self._budget.elapsed_s))
+            assessment = self._patches.stored(self._assess(is_interrupted=is_interrupted))
             save_assessment(store, assessment)
             return assessment
 
@@ -99,7 +107,9 @@ class PlanRunner:
         return "; ".join(filter(None, [self._budget.described(), self._activity]))
 
     def statuses(self) -> list[TrialStatus]:
-        return list(statuses(self._state.cases, self._estimates))
+        """Return a row for each failure on the user's configuration, and then for each with the latest fix."""
+        state = self._state
+        return list(statuses([*state.cases, *state.search.propose().retested], self._estimates))
 
     def _report(self, message: str) -> None:
         self._progress(f"{clock_time(self._budget.elapsed_s)} {message}")
@@ -108,14 +118,37 @@ class PlanRunner:
         self._activity = activity
         self._report(activity)
 
+    def _read_journal(self) -> None:
+        records = self._journal.records
+        for record in records:
+            self._state.add(record)
+        if records:
+            self._report(f"resuming after {plural(len(records), 'finished run')}")
+
+    def _assess(self, *, is_interrupted: bool) -> Assessment:
+        """Return the result, if the assessment were to end now."""
+        state = self._state
+        ended: result.Ended = "budget"
+        if has_exited_first(state.cases):
+            ended = "exitfirst"
+        elif state.is_complete:
+            ended = "complete"
+        elif is_interrupted:
+            ended = "interrupted"
+        elif state.stop:
+            ended = "stopped"
+        for trial in state.trials:
+            if trial.outcomes:  # the report refers to its file, which a resumed assessment has yet to write
+                self._files.write(trial)
+        return state.assessment(ended, self._budget.elapsed_s)
+
     async def _run_at_place(self) -> None:
         state = self._state
         try:
-            await self._checkpoint()
+            self._save()
+            self._tell_verdict()
             await self._run_trials()
-            if not self._place.has_labs:
-                await self._checkpoint()  # the last health check may take minutes
-            if self._plan.simulates and state.is_complete:
+            if self._plan.simulates and state.is_complete and not has_exited_first(state.cases):
                 await self._simulate()
                 if any(case.suspicion for case in state.cases):
                     await self._write_drills()
@@ -129,36 +162,52 @@ class PlanRunner:
 
     async def _run_trials(self) -> None:
         """Run as many drills at once as the place allows, until no more runs are needed or the time is up."""
-        running: set[asyncio.Task[None]] = set()
-        tasks: dict[Trial, asyncio.Task[None]] = {}
+        running: dict[asyncio.Task[None], PendingTrial] = {}
         try:
-            while self._budget.left_s > 0 and not self._state.stop:
-                while (free := (capacity := self._place.capacity) - len(running)) > 0:
-                    trial = self._next(capacity)
-                    if trial is None:
-                        break
-                    trial.is_running, trial.started_ns = True, now_ns()
-                    tasks[trial] = asyncio.create_task(self._run_trial(trial))
-                    running.add(tasks[trial])
+            while self._may_go_on():
+                is_full = self._start_runs(running)
                 if not running:
                     return
-                await self._checkpoint()
                 await self._write_drills()
-                done = await self._wait(running, is_full=free <= 0)
+                await self._add_patches()
+                done = await self._wait(set(running), is_full=is_full)
                 if not done:
                     return
-                for task in done:
-                    running.discard(task)
+                for task in done.intersection(running):
+                    running.pop(task).trial.is_running = False
                     if not task.cancelled():
                         task.result()
-                for overtaken in tasks.keys() & obsolete(self._state.cases):
-                    tasks.pop(overtaken).cancel()
+                self._cancel_superseded(running)
         finally:
-            for task in (task for task in running if not task.cancelling()):
-                task.cancel()
+            for task in running:
+                if not task.cancelling():
+                    task.cancel()
             if running:
                 self._announce("stopping the runs in progress")
-                await _ended(running)
+                await _ended(set(running))
+            for pending in running.values():
+                pending.trial.is_running = False
+
+    def _may_go_on(self) -> bool:
+        return self._budget.left_s > 0 and not self._state.stop and not has_exited_first(self._state.cases)
+
+    def _start_runs(self, running: dict[asyncio.Task[None], PendingTrial]) -> bool:
+        """Start wanted runs and add them to ``running``. Return whether the place has no room left."""
+        while (capacity := self._place.capacity) > len(running):
+            pending = self._choose_run(capacity)
+            if pending is None:
+                return False
+            pending.trial.is_running = True
+            pending.trial.started_ns = now_ns()
+            running[asyncio.create_task(self._run_trial(pending))] = pending
+        return True
+
+    def _cancel_superseded(self, running: dict[asyncio.Task[None], PendingTrial]) -> None:
+        """Cancel the tests of a proposed change that a later finding has replaced."""
+        wanted = [{}, *(fix_round.remedy.settings for fix_round in self._state.search.propose().rounds)]
+        for task, pending in running.items():
+            if not pending.is_extra and pending.trial.settings not in wanted and not task.cancelling():
+                task.cancel()
 
     async def _wait(self, running: set[asyncio.Task[None]], *, is_full: bool) -> set[asyncio.Task[None]]:
         """Wait until a run ends or the place has room for another. Return no task if the time is up."""
@@ -172,33 +221,56 @@ class PlanRunner:
             room.cancel()
         return done
 
-    def _next(self, capacity: int) -> Trial | None:
-        first = self._state.cases[0].first
+    def _choose_run(self, capacity: int) -> PendingTrial | None:
+        state = self._state
+        first = state.cases[0].first
         if not first.outcomes and not first.is_running:
-            return first  # The plan's budget allows this first trial.
-        return next_trial(self._state.cases, self._estimates, self._budget.left_s, capacity)
+            return PendingTrial(first)  # The plan's budget allows this first trial.
+        wanted = list_wanted_runs(state.cases, state.search)
+        return choose_run(state.cases, wanted, self._estimates, self._budget.left_s, capacity)
 
-    async def _run_trial(self, trial: Trial) -> None:
+    async def _run_trial(self, pending: PendingTrial) -> None:
+        """Make a run. Its record and the new result are on disk before anything is announced."""
+        trial = pending.trial
         began_s = self._budget.elapsed_s
         self._files.write(trial)
+        self._report(describe_start(pending))
         try:
-            outcome = await run_trial(trial, self._plan.request.seed, self._report)
+            outcome = await run_trial(pending, self._plan.request.seed)
         except PlaceUnusableError as error:
             self._state.stop = error
             return
+        record = FinishedRun(trial.key, outcome, self._budget.elapsed_s - began_s)
+        self._journal.append(record)
+        self._state.add(record)
+        self._save()
+        self._report(describe_end(trial, outcome))
+        self._tell_verdict()
         if outcome.is_evidence:
-            trial.took_s = self._budget.elapsed_s - began_s
-            self._estimates.learn(trial.experiment, trial.took_s)
+            self._estimates.learn_trial(trial, record.took_s)
 
     async def _simulate(self) -> None:
         """Simulate the cluster to find further drills that may break it, and queue those drills for real runs.
 
         The simulation uses the recommended configuration, or the user's own if no change is recommended.
         """
+        state = self._state
+        proposal = state.search.propose()
+        cases = standard_cases(state.cases)
+        if proposal.retested and result.recommend_change(state.cases, proposal):
+            cases = proposal.retested
+        if stored := load_proposals(self._place.store):
+            state.proposals = stored
+        else:
+            await self._search_simulation(cases)
+        known = {finding.kind for finding in unaccepted_findings(cases)}
+        for failure, suspicion in state.proposals.suspects:
+            if suspicion.kind not in known:
+                state.add_suspect(failure, suspicion, cases[0].first)
+
+    async def _search_simulation(self, cases: Sequence[FailureCase]) -> None:
         assert isinstance(self._place, LabPlace)
         state, budget, executor = self._state, self._budget, self._place.simulator
-        cases = state.fixed if result.recommendation_of(state.cases) else []
-        cases = cases or listed(state.cases)
         spec, settings = cases[0].experiment.spec, cases[0].first.settings
         simulated = system(spec.system).simulated_spec(spec)
         share_s = min(budget.limit_s * SIMULATED_SHARE, _SEARCH_MAX_S)
@@ -209,7 +281,8 @@ class PlanRunner:
         state.proposals.not_tested = [UntestedItem(suspects.WHAT, reason or "the assessment was interrupted")]
         if reason:
             return
-        await self._checkpoint()
+        self._save()
+        await self._add_patches()
         budget.deadline_s = budget.elapsed_s + _WITH_DRILLS_MAX_S
         self._announce(f"simulating for {seconds:.0f} s")
         standard = [case.experiment.failure for case in cases]
@@ -218,13 +291,10 @@ class PlanRunner:
         self._activity = ""
         if effort := state.proposals.effort:
             state.proposals.with_fix = bool(settings)
+            save_proposals(self._place.store, state.proposals)
             self._announce(
                 f"simulated {effort.scenarios:,} scenarios; suspects: {len(state.proposals.suspects)}"
             )
-        known = {finding.kind for finding in failing(cases)}
-        for failure, suspicion in state.proposals.suspects:
-            if suspicion.kind not in known:
-                state.add_suspect(failure, suspicion, cases[0].first)
 
     async def _write_drills(self) -> None:
         """Write the drill files with which the user can start any failure's lab.
@@ -236,24 +306,40 @@ class PlanRunner:
                 self._files.write(case.first)
                 await asyncio.sleep(0)
 
-    async def _checkpoint(self) -> None:
-        """Store the findings so far, in case the process is killed.
+    def _save(self) -> None:
+        """Store the findings so far, in case the process is killed."""
+        self._saved = self._patches.completed(self._assess(is_interrupted=True), only_cached=True)
+        save_assessment(self._place.store, self._saved)
 
-        If the drills run in labs, this also computes and caches the diffs that apply each remedy to the user's
-        files, so that the final report does not have to wait for them. Elsewhere, that would disturb a drill, so
-        this method then finishes before a new run's task starts.
+    async def _add_patches(self) -> None:
+        """Add the diffs to the stored result, so that the final report does not have to wait for them.
+
+        Outside labs, that would disturb a drill.
         """
-        is_complete = self._state.is_complete
-        assessment = self._state.assessment(
-            "complete" if is_complete else "interrupted", self._budget.elapsed_s
-        )
-        is_known = assessment.verdict == "fail" or (is_complete and self._place.explores)
-        if is_known and not self._has_told_verdict:
+        saved = self._saved
+        if saved is None or not self._place.has_labs:
+            return
+        completed = await asyncio.to_thread(self._patches.completed, saved)
+        if (
+            self._saved is saved and completed != saved
+        ):  # a run that ended meanwhile has stored a newer result
+            self._saved = completed
+            save_assessment(self._place.store, completed)
+
+    def _tell_verdict(self) -> None:
+        """Announce the verdict once, if it is known and the assessment goes on."""
+        saved = self._saved
+        if saved is None or self._has_told_verdict or saved.ended == "exitfirst":
+            return
+        is_complete = saved.ended == "complete"
+        if is_complete and not self._has_optional_work():
+            return
+        if is_complete or saved.verdict == "fail":
             self._has_told_verdict = True
-            self._plan.request.on_verdict(assessment)
-        if self._place.has_labs:
-            assessment = await asyncio.to_thread(self._patches.completed, assessment)
-        save_assessment(self._place.store, assessment)
+            self._plan.request.on_verdict(saved)
+
+    def _has_optional_work(self) -> bool:
+        return self._plan.simulates or any(list_wanted_runs(self._state.cases, self._state.search))
 
 
 @dataclass(frozen=True, slots=True)

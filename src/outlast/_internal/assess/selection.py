@@ -23,12 +23,14 @@ class FailureSelection:
         skipped: The failures to leave out. If there are any, the verdict cannot be ``pass``.
         not_allowed: The optional failures that cannot run in the environment under test, such as an attached
             cluster. If there are any, the verdict cannot be ``pass``, but a fix can still be verified.
+        exits_first: Whether to stop at the first finding that fails the assessment, and to seek no fix.
     """
 
     only: tuple[str, ...] = ()
     accepted: tuple[str, ...] = ()
     skipped: tuple[str, ...] = ()
     not_allowed: tuple[str, ...] = ()
+    exits_first: bool = False
 
     def __post_init__(self) -> None:
         for value in self.accepted:

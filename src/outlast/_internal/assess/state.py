@@ -2,22 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from outlast._internal.assess import result, suspects
 from outlast._internal.assess.advice import despite_review_errors
-from outlast._internal.assess.cases import (
-    FailureCase,
-    Settings,
-    Suspicion,
-    Trial,
-    setting_texts,
-)
+from outlast._internal.assess.cases import FailureCase, Suspicion, setting_texts
 from outlast._internal.assess.caveats import run_caveats
 from outlast._internal.assess.coverage import coverage_of
 from outlast._internal.assess.experiment import Experiment, experiment_of, under_remedy
-from outlast._internal.assess.fix import listed, rounds_of
+from outlast._internal.assess.fix import FixProposal, FixSearch
+from outlast._internal.assess.judge import judge_failure, standard_cases
 from outlast._internal.assess.outcome import RunOutcome
 from outlast._internal.assess.patch_writer import CORRECTIONS
 from outlast._internal.assess.place import (
@@ -25,9 +20,11 @@ from outlast._internal.assess.place import (
     PlaceUnusableError,
 )
 from outlast._internal.assess.plan import RunnablePlan
-from outlast._internal.assess.schedule import wishes
+from outlast._internal.assess.record import FinishedRun
+from outlast._internal.assess.schedule import list_wanted_runs
 from outlast._internal.assess.settling import settled_review
-from outlast._internal.assess.verdict import judge
+from outlast._internal.assess.trials import Settings, Trial, TrialIndex
+from outlast._internal.assess.verdict import judge_assessment
 from outlast._internal.base.clock import timestamp
 from outlast._internal.base.config import ClusterSpec, load_cluster
 from outlast._internal.base.errors import ConfigError, UnavailableError
@@ -35,6 +32,7 @@ from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.results.history.assessment import (
     Assessment,
+    InconclusiveRun,
     TriedRemedy,
     UntestedItem,
 )
@@ -44,7 +42,7 @@ from outlast._internal.results.report.versions import merged_versions, unobserve
 
 
 class AssessmentState:
-    """The runs of a plan so far.
+    """A plan and its journal. The verdict, the matrix and the next run follow from those two alone.
 
     Attributes:
         cases: The planned failures, followed by those that the simulation proposed.
@@ -52,28 +50,46 @@ class AssessmentState:
         stop: Why the place cannot be used any longer, or None.
     """
 
-    def __init__(self, plan: RunnablePlan) -> None:
-        request, spec = plan.request, plan.spec
+    def __init__(self, plan: RunnablePlan, records: Iterable[FinishedRun] = ()) -> None:
         self.plan = plan
-        self.cases = [
-            FailureCase(experiment, request.objectives, self._remedied, selection=plan.selection)
-            for experiment in plan.experiments
-        ]
-        for case in self.cases:
-            case.review = plan.review
+        self.trials = TrialIndex()
         self.proposals = suspects.Proposals(not_tested=_before_simulation(plan))
         self.stop: PlaceUnusableError | None = None
+        self._records: list[FinishedRun] = []
         self._started = timestamp()
         self._remedied_specs: dict[tuple[str, ...], ClusterSpec] = {}
-        lead = self.cases[0]
-        if plan.has_review_errors and not request.program and isinstance(lead.trial_with(CORRECTIONS), Trial):
-            lead.corrections = CORRECTIONS
-        lead.precautions = system(spec.system).fix_precautions(spec, plan.review)
-        if error := request.start.error:
+        self.cases = [self._open_case(experiment) for experiment in plan.experiments]
+        precautions = system(plan.spec.system).fix_precautions(plan.spec, plan.review)
+        self.search = FixSearch(self.cases, self._find_corrections(), precautions)
+        if error := plan.request.start.error:
             refusal = RunOutcome(
-                seed=request.seed, gap=error, error=error, is_cluster_error=True, is_refused=True
+                seed=plan.request.seed, gap=error, error=error, is_cluster_error=True, is_refused=True
             )
-            lead.first.outcomes.append(refusal)
+            self.trials.add(FinishedRun(self.cases[0].first.key, refusal))
+        for record in records:
+            self.add(record)
+
+    def add(self, record: FinishedRun) -> None:
+        """Take in the journal's next record."""
+        self._records.append(record)
+        self.trials.add(record)
+
+    def _open_case(self, experiment: Experiment) -> FailureCase:
+        plan = self.plan
+        return FailureCase(
+            experiment,
+            plan.request.objectives,
+            self._remedied,
+            selection=plan.selection,
+            review=plan.review,
+            trials=self.trials,
+        )
+
+    def _find_corrections(self) -> Settings:
+        plan = self.plan
+        if not plan.has_review_errors or plan.request.program or plan.selection.exits_first:
+            return {}
+        return CORRECTIONS if isinstance(self.cases[0].trial_with(CORRECTIONS), Trial) else {}
 
     def _remedied(self, experiment: Experiment, settings: Settings) -> Experiment:
         plan = self.plan
@@ -87,12 +103,7 @@ class AssessmentState:
     @property
     def is_complete(self) -> bool:
         """Whether all required runs are done, both without and with the proposed fix. Optional runs may remain."""
-        return all(wish.is_extra for wish in wishes(self.cases))
-
-    @property
-    def fixed(self) -> list[FailureCase]:
-        """The failures that are retested with the most recently proposed fix, or [] if no fix has been proposed."""
-        return [case for last in rounds_of(self.cases)[-1:] for case in last.cases.values()]
+        return all(pending.is_extra for pending in list_wanted_runs(self.cases, self.search))
 
     def add_suspect(self, failure: FailureMode, suspicion: Suspicion, beside: Trial) -> None:
         """Queue a drill that the simulation proposed. It will use the same cluster settings as ``beside``."""
@@ -104,19 +115,22 @@ class AssessmentState:
                 UntestedItem(failure.drill.title or failure.drill.name, error.message)
             )
             return
-        case = FailureCase(experiment, objectives, self._remedied, suspicion)
-        case.first.settings = beside.settings
+        case = FailureCase(
+            experiment, objectives, self._remedied, suspicion, settings=beside.settings, trials=self.trials
+        )
         self.cases.append(case)
 
     def assessment(self, ended: result.Ended, elapsed_s: float) -> Assessment:
         """Return the result so far, without the diffs of its fixes."""
         plan, request, cases = self.plan, self.plan.request, self.cases
-        runs = [run for case in listed(cases) for run in case.first.outcomes]
-        verdict = judge(plan, cases, cut_short=self._cut_short(ended))
-        fixed, findings = self.fixed, result.findings_of(cases, request.seed)
-        recommendation = self._recommendation(fixed)
-        coverage = coverage_of(plan, listed(cases))
-        tests = [(case.experiment, run) for case in listed(cases) for run in case.first.outcomes]
+        runs = [run for case in standard_cases(cases) for run in case.first.outcomes]
+        verdict = judge_assessment(plan, cases, cut_short=self._cut_short(ended))
+        proposal = self.search.propose()
+        fixed = proposal.retested
+        findings = result.list_findings(cases, proposal, request.seed)
+        recommendation = self._recommendation(proposal)
+        coverage = coverage_of(plan, standard_cases(cases))
+        tests = [(case.experiment, run) for case in standard_cases(cases) for run in case.first.outcomes]
         assessment = Assessment(
             verdict=verdict.value,
             selected_verdict=verdict.selected,
@@ -145,7 +159,7 @@ class AssessmentState:
                 *plan.untestable,
                 *self.proposals.not_tested,
             ),
-            warnings=(*request.warnings, *run_caveats(cases), *self.proposals.warnings),
+            warnings=(*request.warnings, *run_caveats(cases, proposal), *self.proposals.warnings),
             recommendation=recommendation,
             sources=request.sources,
             ended=ended,
@@ -162,20 +176,30 @@ class AssessmentState:
             place=plan.place.title,
             stopped=".\n".join(filter(None, [self.stop.message, self.stop.hint])) if self.stop else "",
             program=request.program.command if request.program else "",
+            inconclusive_runs=tuple(_list_inconclusive(self._records)),
+            failure_verdicts=self._judge_failures(ended),
         )
         return plan.place.completed(assessment)
+
+    def _judge_failures(self, ended: result.Ended) -> dict[str, str]:
+        verdicts = {}
+        for case in standard_cases(self.cases):
+            if case.first.outcomes or ended != "exitfirst":
+                verdicts[case.experiment.drill.name] = judge_failure(case).value
+        return verdicts
 
     def _cut_short(self, ended: result.Ended) -> str:
         if self.stop and not isinstance(self.stop, AwaitsOperatorError):
             return "the cluster did not become healthy again"
         return "the assessment did not finish" if ended == "interrupted" else ""
 
-    def _recommendation(self, fixed: Sequence[FailureCase]) -> TriedRemedy | None:
+    def _recommendation(self, proposal: FixProposal) -> TriedRemedy | None:
         """Return the recommended change of settings, or None.
 
         The change is marked as unverified if it leaves a duty of a step untested, or an error in the review.
         """
-        remedy = result.recommendation_of(self.cases)
+        fixed = proposal.retested
+        remedy = result.recommend_change(self.cases, proposal)
         if remedy is None or not remedy.verified:
             return remedy
         if steps := [duty.step for duty in open_duties(coverage_of(self.plan, fixed)) if duty.step]:
@@ -191,6 +215,15 @@ class AssessmentState:
             return remedy
         left = f"{remedy.result}, but an error remains in {error.file}: {error.summary.rstrip('.')}"
         return replace(remedy, verified=False, result=f"{left}. {error.correction}")
+
+
+def _list_inconclusive(records: Iterable[FinishedRun]) -> Iterator[InconclusiveRun]:
+    for record in records:
+        run = record.outcome
+        if run.gap and not run.is_inapplicable:
+            reason = run.gap.partition("\n")[0]
+            seen = tuple(summary for summary in run.seen if summary != reason)
+            yield InconclusiveRun(record.trial.failure, bool(record.trial.fix), reason, seen, run.store)
 
 
 def _before_simulation(plan: RunnablePlan) -> list[UntestedItem]:

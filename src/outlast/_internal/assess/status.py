@@ -6,9 +6,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final, Literal
 
-from outlast._internal.assess.cases import FailureCase, Trial, settings_text
-from outlast._internal.assess.fix import rounds_of
+from outlast._internal.assess.cases import FailureCase, settings_text
 from outlast._internal.assess.schedule import Estimates
+from outlast._internal.assess.trials import Trial
 from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.results.history.assessment import FindingKind
 
@@ -36,12 +36,11 @@ def label_of(trial: Trial) -> str:
 
 
 def statuses(cases: Sequence[FailureCase], estimates: Estimates) -> Iterator[TrialStatus]:
-    """Yield a row for each failure on the user's configuration, then a row for each retest of the latest fix.
+    """Yield a row for each case.
 
     A drill that the simulation proposed gets no row while it is still queued.
     """
-    fixed = [case for last in rounds_of(cases)[-1:] for case in last.cases.values()]
-    for case in (*cases, *fixed):
+    for case in cases:
         trial = case.first
         label = f"With the fix: {trial.experiment.title}" if trial.settings else trial.experiment.title
         if trial.is_running:

@@ -5,85 +5,87 @@ These are faults, changes of role, the damage done, the log lines that show the 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from typing import Any, Final
+from collections.abc import Iterator
+from typing import Final
 
+from outlast._internal.assess.reading.shown_run import (
+    LossDetails,
+    OutageDetails,
+    ShownRun,
+    read_cause,
+    read_details,
+)
 from outlast._internal.results.history.assessment import TimelineEvent
-from outlast._internal.results.report.connections import is_about_connections
-
-Document = Mapping[str, Any]
+from outlast._internal.results.report.findings import CheckResult
 
 EVENTS_MAX: Final = 12
 _ROLES: Final = {"primary": "is primary", "standby": "is a standby", "": "is unreachable"}
 
 
-def timeline_of(report: Document, check: Document) -> tuple[TimelineEvent, ...]:
-    """Return the events of a drill's JSON report that concern one of its checks, in order of time."""
-    lines = (check.get("cause") or {}).get("lines", ())
-    decisive = [
-        *_faults(report),
-        *_damage(report, check),
-        *(
-            TimelineEvent(line["at_s"], line["node"], f"{line['log']}: {line['text']}")
-            for line in lines
-            if line["log"] != "fault"
-        ),
-        *(
-            TimelineEvent(action["at_s"], action["node"], f"Outlast, as the operator, {action['detail']}")
-            for action in report["operator"]["actions"]
-        ),
-    ]
-    roles = list(_roles(report))[: max(0, EVENTS_MAX - len(decisive))]
+def list_events(run: ShownRun, check: CheckResult) -> tuple[TimelineEvent, ...]:
+    """Return the events of a run that concern one of its checks, in order of time."""
+    decisive = [*_faults(run), *_damage(run, check)]
+    for line in read_cause(check).lines:
+        if line.log != "fault":
+            decisive.append(TimelineEvent(line.at_s, line.node, f"{line.log}: {line.text}"))
+    for action in run.operator.actions:
+        decisive.append(TimelineEvent(action.at_s, action.node, f"Outlast, as the operator, {action.detail}"))
+    roles = list(_roles(run))[: max(0, EVENTS_MAX - len(decisive))]
     return tuple(sorted([*decisive, *roles], key=lambda event: event.at_s))
 
 
-def _faults(report: Document) -> Iterator[TimelineEvent]:
-    for fault in report["faults"]:
-        nodes = ", ".join(fault["targets"])
-        params = ", ".join(f"{name}={value}" for name, value in fault["params"].items() if value)
-        yield TimelineEvent(
-            fault["at_s"], nodes, f"{fault['fault']} ({params})" if params else fault["fault"]
-        )
-        if fault["healed_s"] is not None:
-            yield TimelineEvent(fault["healed_s"], nodes, f"{fault['fault']} ends")
+def _faults(run: ShownRun) -> Iterator[TimelineEvent]:
+    for fault in run.faults:
+        nodes = ", ".join(fault.targets)
+        params = ", ".join(f"{name}={value}" for name, value in fault.params.items() if value)
+        yield TimelineEvent(fault.at_s, nodes, f"{fault.fault} ({params})" if params else fault.fault)
+        if fault.healed_s is not None:
+            yield TimelineEvent(fault.healed_s, nodes, f"{fault.fault} ends")
 
 
-def _roles(report: Document) -> Iterator[TimelineEvent]:
+def _roles(run: ShownRun) -> Iterator[TimelineEvent]:
     """Yield each server's changes of role. Skip a standby that becomes unreachable and returns as a standby."""
     roles: dict[str, str] = {}
-    changes = [change for change in report["transitions"] if change["source"] == "node"]
     answered: dict[str, str] = {}
-    for place, change in enumerate(changes):
-        node, role = change["node"], change["role"]
-        following = next((later["role"] for later in changes[place + 1 :] if later["node"] == node), None)
+    for place, change in enumerate(run.roles):
+        node, role = change.node, change.role
+        following = next((later.role for later in run.roles[place + 1 :] if later.node == node), None)
         if not role and answered.get(node) == following == "standby":
             continue
         if roles.setdefault(node, role) != role:
-            yield TimelineEvent(change["at_s"], node, _ROLES.get(role, f"is {role}"))
+            yield TimelineEvent(change.at_s, node, _ROLES.get(role, f"is {role}"))
         roles[node] = role
         answered[node] = role or answered.get(node, "")
 
 
-def _damage(report: Document, check: Document) -> Iterator[TimelineEvent]:
-    details = check["evidence"][0]["details"] if check["evidence"] else {}
-    if "lost_from_s" in details:
-        node = details["node"] or ""
-        yield TimelineEvent(details["lost_from_s"], node, "acknowledges the first write that is later lost")
-        if details["lost_until_s"] > details["lost_from_s"]:
-            yield TimelineEvent(details["lost_until_s"], "", "the last of the lost writes is acknowledged")
-    elif is_about_connections(check):
-        yield TimelineEvent(details["from_s"], "", "new connections begin to fail")
-        ending = "commit again" if details["ended"] else "are still failing when the workload ends"
-        yield TimelineEvent(details["until_s"], "", f"new connections {ending}")
-    elif check["name"] == "outage" and "from_s" in details:
-        yield TimelineEvent(details["from_s"], "", "the outage begins")
+def _damage(run: ShownRun, check: CheckResult) -> Iterator[TimelineEvent]:
+    loss = read_details(check, LossDetails)
+    if loss.lost_from_s is not None:
+        yield TimelineEvent(
+            loss.lost_from_s, loss.node or "", "acknowledges the first write that is later lost"
+        )
+        if loss.lost_until_s > loss.lost_from_s:
+            yield TimelineEvent(loss.lost_until_s, "", "the last of the lost writes is acknowledged")
+    elif check.name == "outage":
+        yield from _outage(read_details(check, OutageDetails))
+    elif check.name == "split_brain":
+        for period in run.two_primaries:
+            text = f"both are primary for {period.end_s - period.start_s:.1f} s"
+            yield TimelineEvent(period.start_s, ", ".join(period.nodes), text)
+
+
+def _outage(outage: OutageDetails) -> Iterator[TimelineEvent]:
+    if outage.from_s is None:
+        return
+    if outage.new_connections:
+        yield TimelineEvent(outage.from_s, "", "new connections begin to fail")
+        ending = "commit again" if outage.ended else "are still failing when the workload ends"
+        yield TimelineEvent(outage.until_s, "", f"new connections {ending}")
+    else:
+        yield TimelineEvent(outage.from_s, "", "the outage begins")
         ending = (
             "writes are acknowledged again"
-            if details["ended"]
+            if outage.ended
             else "the workload ends while writes are still failing"
         )
-        yield TimelineEvent(details["until_s"], "", ending)
-    elif check["name"] == "split_brain":
-        for period in report["two_primaries"]:
-            text = f"both are primary for {period['end_s'] - period['start_s']:.1f} s"
-            yield TimelineEvent(period["start_s"], ", ".join(period["nodes"]), text)
+        yield TimelineEvent(outage.until_s, "", ending)

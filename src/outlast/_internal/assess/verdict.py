@@ -6,11 +6,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Literal
 
-from outlast._internal.assess.cases import (
-    FailureCase,
-)
+from outlast._internal.assess.cases import FailureCase
 from outlast._internal.assess.coverage import coverage_of
-from outlast._internal.assess.fix import failing, listed
+from outlast._internal.assess.judge import is_tested, judge_failure, standard_cases
 from outlast._internal.assess.plan import RunnablePlan
 from outlast._internal.assess.result import differences_of, server_review_of
 from outlast._internal.base.lab_differences import (
@@ -21,6 +19,7 @@ from outlast._internal.base.lab_differences import (
 )
 from outlast._internal.base.wording import joined, plural
 from outlast._internal.postgres.endpoint import endpoint_of
+from outlast._internal.results.checkers.base import Verdict
 from outlast._internal.results.history.coverage import open_duties
 from outlast._internal.results.report.review import counted
 
@@ -41,13 +40,15 @@ class AssessmentVerdict:
     reasons: tuple[str, ...]
 
 
-def judge(plan: RunnablePlan, cases: Sequence[FailureCase], *, cut_short: str = "") -> AssessmentVerdict:
+def judge_assessment(
+    plan: RunnablePlan, cases: Sequence[FailureCase], *, cut_short: str = ""
+) -> AssessmentVerdict:
     """Return the verdict. It is ``pass`` only if there is no reason for another.
 
     Args:
         cut_short: Why the assessment did not end normally, or "".
     """
-    runs = [run for case in listed(cases) for run in case.first.outcomes]
+    runs = [run for case in standard_cases(cases) for run in case.first.outcomes]
     faults = [*_errors_in_files(plan), *_errors_on_servers(plan, cases), *_missed_objectives(cases)]
     doubts = [*_doubts_about_lab(plan, differences_of(plan.differences, runs)), *_open_failures(cases)]
     doubts = doubts or list(_open_duties(plan, cases))
@@ -64,13 +65,6 @@ def judge(plan: RunnablePlan, cases: Sequence[FailureCase], *, cut_short: str = 
 def obstacles_to_pass(plan: RunnablePlan) -> tuple[str, ...]:
     """Return the reasons against a pass that are known before any run."""
     return (*_errors_in_files(plan), *_doubts_about_lab(plan, plan.differences), *_omissions(plan))
-
-
-def verdict_of(cases: Sequence[FailureCase], *, is_partial: bool) -> VerdictValue:
-    """Return the verdict of the runs alone. With ``is_partial``, it cannot be ``pass``."""
-    return _value(
-        is_faulty=any(_missed_objectives(cases)), is_doubtful=is_partial or any(_open_failures(cases))
-    )
 
 
 def _value(*, is_faulty: bool, is_doubtful: bool) -> VerdictValue:
@@ -91,15 +85,15 @@ def _errors_on_servers(plan: RunnablePlan, cases: Sequence[FailureCase]) -> Iter
 
 
 def _missed_objectives(cases: Sequence[FailureCase]) -> Iterator[str]:
-    if names := [case.experiment.drill.name for case in cases if failing([case])]:
+    if names := [case.experiment.drill.name for case in cases if judge_failure(case) is Verdict.FAIL]:
         yield f"{joined(names)} missed your objectives"
 
 
 def _open_failures(cases: Sequence[FailureCase]) -> Iterator[str]:
-    standard = listed(cases)
+    standard = standard_cases(cases)
     if not any(run.is_evidence for case in standard for run in case.first.outcomes):
         yield "no failure was tested on a real cluster"
-    elif unsettled := sum(not case.is_settled for case in standard):
+    elif unsettled := sum(not is_tested(case) for case in standard):
         yield f"{unsettled} of {plural(len(standard), 'failure')} had no conclusive run"
 
 
@@ -108,7 +102,7 @@ def _open_duties(plan: RunnablePlan, cases: Sequence[FailureCase]) -> Iterator[s
     ran = replace(plan, not_selected=(), excluded=())
     if not any(experiment.failure.duties for experiment in plan.experiments):
         return
-    if duties := open_duties(coverage_of(ran, listed(cases))):
+    if duties := open_duties(coverage_of(ran, standard_cases(cases))):
         yield f"the tour did not prove {joined([f'{duty.host}: {duty.duty}' for duty in duties])}"
 
 

@@ -6,16 +6,16 @@ from types import SimpleNamespace
 import pytest
 from scripted_labs import Happening, report_of
 
-from outlast._internal.assess.drill_files import DrillFiles
 from outlast._internal.assess.local_labs import LocalLabs
 from outlast._internal.assess.plan import plan_of
 from outlast._internal.assess.request import AssessmentRequest
-from outlast._internal.assess.schedule import Estimates, next_trial
+from outlast._internal.assess.runner import PlanRunner
+from outlast._internal.assess.schedule import Estimates
 from outlast._internal.assess.selection import FailureSelection
 from outlast._internal.assess.state import AssessmentState
-from outlast._internal.assess.trials import run_trial
 from outlast._internal.base.config import load_cluster
 from outlast._internal.base.config.loader import load_drill_to_run, stored_drill
+from outlast._internal.compat.judging import next_trial
 from outlast._internal.drill.run.shared_lab import may_hand_on_lab, needs_first_primary
 from outlast._internal.lab.interfaces.registry import system
 
@@ -120,11 +120,9 @@ async def test_a_new_lab_repeats_a_miss_but_does_not_hide_it(tmp_path, on_used, 
     )
     plan, labs = plan_of(request), UsedLabs(on_used)
     plan.place.store, plan.place.executor = tmp_path, labs
-    (case,) = AssessmentState(plan).cases
-    (tmp_path / "drills").mkdir()
-    DrillFiles(tmp_path).write(case.first)
-    await run_trial(case.first, 1, lambda _line: None)
-    assert (labs.new_labs, bool(case.findings()), case.first.is_complete) == (is_repeated, has_finding, True)
+    plan.place.tries_fixes = plan.place.explores = False
+    assessment = await PlanRunner(plan, lambda _line: None).run()
+    assert (labs.new_labs, assessment.selected_verdict) == (is_repeated, "fail" if has_finding else "pass")
 
 
 def test_failures_run_in_an_order_that_lets_them_share_labs():

@@ -6,14 +6,14 @@ import asyncio
 import io
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, cast
 
 import pytest
 from histories import Story, refused, s, seen, steady
 from rich.console import Console
 
 from outlast._internal.assess.experiment import Experiment
-from outlast._internal.assess.outcome import _occurrence
+from outlast._internal.assess.reading.descriptions import describe_finding
+from outlast._internal.assess.reading.shown_run import ShownRun
 from outlast._internal.base.config import load_cluster, load_drill
 from outlast._internal.drill.run.cause_rules import diagnostician_for
 from outlast._internal.drill.run.conclude import RunResult, RunStart, judge_and_store
@@ -123,9 +123,9 @@ def test_the_terminal_the_page_and_the_json_give_the_reasons(tmp_path: Path) -> 
 def test_the_finding_of_an_assessment_gives_the_reasons(tmp_path: Path) -> None:
     history = primary_lost(line("n2", NOFAILOVER), line("n3", NOFAILOVER))
     result = asyncio.run(judge_and_store(history, DOCUMENT, [Outage("append", 5)], RunStart.now(tmp_path)))
-    report = cast("dict[str, Any]", result.report().to_document())
+    run = ShownRun.from_document(result.report().to_document())
     drill = load_drill("primary-power-off")
     experiment = Experiment(FailureMode(drill=drill), load_cluster("patroni"), drill, 10, 10)
-    cause = _occurrence(FindingKind.NO_FAILOVER, report["checks"][0], report, experiment).cause
+    cause = describe_finding(FindingKind.NO_FAILOVER, run.checks[0], run, experiment).cause
     assert cause.startswith("No standby could take over from n1")
     assert cause.count("was not promoted, because it is tagged nofailover") == 2

@@ -7,23 +7,26 @@ import pytest
 from scripted_labs import Happening, report_of
 
 from outlast._internal.assess import plan, result
-from outlast._internal.assess.cases import Confirmed, FailureCase, Proof, Suspicion, combination, grouped
+from outlast._internal.assess.cases import Confirmed, FailureCase, Proof, Suspicion, grouped
 from outlast._internal.assess.experiment import Experiment
-from outlast._internal.assess.outcome import Occurrence, RunOutcome, outcome_of
+from outlast._internal.assess.fix import FixProposal, FixRound
+from outlast._internal.assess.outcome import Occurrence, RunOutcome
+from outlast._internal.assess.reading.run import read_outcome
 from outlast._internal.assess.request import AssessmentRequest
 from outlast._internal.assess.selection import FailureSelection
 from outlast._internal.assess.state import AssessmentState
-from outlast._internal.assess.verdict import verdict_of
 from outlast._internal.base.config import load_cluster
 from outlast._internal.base.config.loader import stored_drill
 from outlast._internal.base.errors import UnavailableError
 from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.compat.judging import combination, findings_of, verdict_of
 from outlast._internal.experiments.campaigns.outcome import RunEnd
 from outlast._internal.lab.interfaces.assessment import FailureMode, Remedy
 from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.results.checkers.base import Verdict, worst
 from outlast._internal.results.history.assessment import FindingKind, RecoveryObjectives, TriedRemedy
 from outlast._internal.results.history.review import ReviewItem
+from outlast._internal.results.report.run_report import FaultReport
 
 LOSS, SPLIT, SLOW = FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS, FindingKind.SLOW_RECOVERY
 NO_FAILOVER, NO_REJOIN = FindingKind.NO_FAILOVER, FindingKind.NO_REJOIN
@@ -136,7 +139,7 @@ def test_an_outage_that_ended_by_itself_is_not_a_wait_by_design(ended, by_design
 @pytest.mark.parametrize(("rto_s", "meets_rto"), [(1200, False), (3600, None)])
 def test_an_rto_is_reported_as_missed_only_if_it_was_waited_for(rto_s, meets_rto):
     stuck = case(run(SLOW, outage_s=1203, outage_ended=False), rto_s=rto_s)
-    (row,), (finding,) = result.tested_of([stuck]), result.findings_of([stuck], 1)
+    (row,), (finding,) = result.tested_of([stuck]), findings_of([stuck], 1)
     assert (verdict(stuck), row.meets_rto) == ("fail", meets_rto)
     assert not finding.outage_ended
     assert ("did not wait" in row.note) is ("did not wait" in finding.cause) is (meets_rto is None)
@@ -274,9 +277,12 @@ def outcome(happening, of=None, checks=(), suspected=None, **changes):
         by_name[name] = {**by_name.get(name, by_name["split_brain"]), "name": name, **change}
     overall = worst(Verdict(check["verdict"]) for check in by_name.values())
     report = {**report, "checks": [*by_name.values()], "verdict": overall, **changes}
-    return outcome_of(RunEnd(0, report), of, 1, suspected)
+    report["faults"] = [FAULT | fault for fault in report["faults"]]
+    report["transitions"] = [{"at_s": 0.0} | change for change in report["transitions"]]
+    return read_outcome(RunEnd(0, report), of, 1, suspected)
 
 
+FAULT = FaultReport("net_partition", ("a",), {}, 2.0, 2.0, None, True, "", ()).to_document()
 FAILED, UNKNOWN = {"verdict": "fail"}, {"verdict": "unknown"}
 
 
@@ -316,11 +322,10 @@ def test_an_invalid_run_proves_nothing_even_if_its_checks_passed():
 @pytest.mark.parametrize(
     ("until_s", "ended", "unaided"), [(22, True, True), (30, True, False), (22, False, False)]
 )
-def test_an_outage_is_a_recovery_time_only_if_it_ended_before_any_heal(monkeypatch, until_s, ended, unaided):
-    monkeypatch.setattr("outlast._internal.assess.outcome.timeline_of", lambda *_: ())
+def test_an_outage_is_a_recovery_time_only_if_it_ended_before_any_heal(until_s, ended, unaided):
     shown = outcome(
         Happening(two_writers_s=1, outage_s=20),
-        checks={"outage": {"evidence": [{"details": {"until_s": until_s, "ended": ended}}]}},
+        checks={"outage": {"evidence": [{"message": "", "details": {"until_s": until_s, "ended": ended}}]}},
         faults=[{"healed_s": 30}, {"healed_s": 40}, {"healed_s": None}],
     )
     assert (shown.recovered_unaided, SLOW in shown.found, shown.outage_ended) == (unaided, unaided, ended)
@@ -329,28 +334,23 @@ def test_an_outage_is_a_recovery_time_only_if_it_ended_before_any_heal(monkeypat
 @pytest.mark.parametrize(
     ("unaided", "sequential", "ended"), [(True, True, False), (False, True, False), (False, False, True)]
 )
-def test_an_outage_that_the_next_step_ended_did_not_end_by_itself(monkeypatch, unaided, sequential, ended):
-    monkeypatch.setattr("outlast._internal.assess.outcome.timeline_of", lambda *_: ())
+def test_an_outage_that_the_next_step_ended_did_not_end_by_itself(unaided, sequential, ended):
     steps = replace(experiment(), drill=replace(experiment().drill, unaided=unaided, sequential=sequential))
     details = {"until_s": 22, "ended": True, "later_step": "switchover"}
-    shown = outcome(Happening(outage_s=20), steps, checks={"outage": {"evidence": [{"details": details}]}})
+    shown = outcome(
+        Happening(outage_s=20), steps, checks={"outage": {"evidence": [{"message": "", "details": details}]}}
+    )
     assert shown.outage_ended is ended
     assert ("at least 20.0 s" in shown.found[SLOW].summary) is not ended
     assert verdict(case(shown, of=steps, rto_s=3600)) == "fail"
 
 
-@pytest.mark.parametrize(
-    ("healed_s", "overload", "expected", "recovery_s"),
-    [(7.0, None, "pass", 4), (5.0, None, "fail", 6), (5.0, "this machine was too busy", "unknown", 6)],
-)
-def test_a_sequence_is_judged_on_the_recovery_after_its_last_healing(
-    monkeypatch, healed_s, overload, expected, recovery_s
-):
-    monkeypatch.setattr("outlast._internal.assess.outcome.timeline_of", lambda *_: ())
+def test_a_late_recovery_after_the_healing_is_reported_with_its_own_limit():
     sequence = replace(experiment(faults=2), after_healing_s=5)
-    faults = [{"at_s": 1.0, "healed_s": 3.0}, {"at_s": 2.0, "healed_s": healed_s}]
-    shown = outcome(Happening(outage_s=9), sequence, faults=faults, lateness={"too_busy": overload})
-    assert (verdict(case(shown, of=sequence)), shown.recovery_s) == (expected, recovery_s)
+    late = {**FAILED, "evidence": [{"message": "", "details": {"after_healing_s": 6.0}}]}
+    shown = outcome(Happening(outage_s=9), sequence, checks={"outage": late})
+    assert shown.recovery_s == 6
+    assert shown.found[SLOW].summary.endswith("6.0 s of it after the healing; the limit for that is 5 s")
 
 
 @pytest.mark.parametrize(
@@ -383,10 +383,7 @@ def test_a_brief_fault_must_be_tolerated(outage_s):
     ("target", "roles", "kind"),
     [("a", ["primary"], NEEDLESS), ("b", ["primary", "standby"], NEEDLESS), ("b", ["primary"], SLOW)],
 )
-def test_a_long_outage_in_a_brief_fault_is_a_demotion_only_if_the_primary_was_disturbed(
-    monkeypatch, target, roles, kind
-):
-    monkeypatch.setattr("outlast._internal.assess.outcome.timeline_of", lambda *_: ())
+def test_a_long_outage_in_a_brief_fault_is_a_demotion_only_if_the_primary_was_disturbed(target, roles, kind):
     shown = outcome(
         Happening(failover=False, outage_s=20),
         replace(experiment(faults=2, tolerated=True), after_healing_s=10),
@@ -465,5 +462,8 @@ def test_a_fix_that_leaves_an_error_in_the_files_is_not_verified(
     made = assessed()
     manager(review_files=review)
     remedy = TriedRemedy(settings=FIX, cost="", verified=True, result="")
-    monkeypatch.setattr(result, "recommendation_of", lambda _cases: remedy)
-    assert made._recommendation([case(CLEAN)]).verified is verified
+    monkeypatch.setattr(result, "recommend_change", lambda *_: remedy)
+    assert (
+        made._recommendation(FixProposal([FixRound(Remedy(FIX, ""), {"a": case(CLEAN)})])).verified
+        is verified
+    )

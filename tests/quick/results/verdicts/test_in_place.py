@@ -32,7 +32,7 @@ from outlast._internal.translate.assessed_cluster import AssessedCluster
         ("patroni --in-place --dry-run", "patroni is not the name of an attached cluster"),
         ("staging patroni.yml --in-place --yes", "only the name of one attached cluster"),
         ("staging --yes", "requires --in-place"),
-        ("staging --resume", "requires --in-place"),
+        ("--compose compose.yml --resume", "cannot be combined with --compose"),
         ("staging --allow-network", "requires --compose"),
         ("--compose compose.yml --review-only", "cannot be combined with --review-only"),
         ("staging --in-place --review-only", "cannot be combined with --review-only"),

@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import contextlib
 import json
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
 from outlast._internal.assess.attached.place import PlaceRequest, run_end_of
+from outlast._internal.assess.experiment import Experiment
+from outlast._internal.assess.reading.run import read_outcome
+from outlast._internal.assess.record import FinishedRun, TrialKey, open_journal
 from outlast._internal.base.errors import ConfigError, HistoryError
 from outlast._internal.base.files import write_atomic
-from outlast._internal.experiments.campaigns.outcome import RunEnd
 from outlast._internal.lab.hosts.state import run_folders
 from outlast._internal.places.attached.spec import AttachedSpec
 from outlast._internal.results.history.assessment import Assessment, TestedFailure
@@ -70,18 +72,28 @@ def to_resume(earlier: Sequence[EarlierAssessment], request: PlaceRequest) -> Ea
     return last
 
 
-def judged_runs(assessment: Assessment) -> dict[str, RunEnd]:
-    """Return the outcome of each tested failure's run, by the failure's name.
+def finished_runs(assessment: Assessment, experiments: Sequence[Experiment]) -> Iterator[FinishedRun]:
+    """Yield the runs that a resumed assessment keeps. A failure that has no result yet gets new attempts."""
+    for record in open_journal(Path(assessment.store)).records or _read_stored_runs(assessment, experiments):
+        run = record.outcome
+        has_result = bool(run.found) or run.has_other_failure or not run.gap
+        yield replace(record, is_before_repair=not has_result)
 
-    A run is left out if it is no longer stored, or if its verdict is neither pass nor fail.
-    """
-    ends = {}
-    for failure in assessment.tested:
-        with contextlib.suppress(HistoryError, OSError):
-            end = run_end_of(run_report(*load_run(Path(failure.store)), Path(failure.store)))
-            if end.document["verdict"] in ("pass", "fail"):
-                ends[failure.name] = end
-    return ends
+
+def _read_stored_runs(assessment: Assessment, experiments: Sequence[Experiment]) -> Iterator[FinishedRun]:
+    """Yield the runs of an assessment from a release without a journal, unless they are no longer stored."""
+    stores = {failure.name: Path(failure.store) for failure in assessment.tested}
+    for experiment in experiments:
+        store = stores.get(experiment.drill.name)
+        if store is None:
+            continue
+        try:
+            report = run_report(*load_run(store), store)
+        except (HistoryError, OSError):
+            continue
+        yield FinishedRun(
+            TrialKey(experiment.drill.name), read_outcome(run_end_of(report), experiment, report.seed)
+        )
 
 
 def before_change(earlier: Sequence[EarlierAssessment], digest: str) -> tuple[str, tuple[TestedFailure, ...]]:

@@ -16,12 +16,14 @@ from outlast._internal.assess.attached.place import ONLY_IN_A_LAB, AttachedPlace
 from outlast._internal.assess.attached.reading import RunningDeployment, on_hosts, read_deployment, uses_entry
 from outlast._internal.assess.attached.repair import repmgr_services
 from outlast._internal.assess.attached.tour import was_unhealthy, with_step, without_carriers
+from outlast._internal.assess.experiment import Experiment
 from outlast._internal.assess.place import (
     AwaitsOperatorError,
     ExcludedFailure,
     PlacedRun,
     PlaceUnusableError,
 )
+from outlast._internal.assess.record import open_journal
 from outlast._internal.base.config import ClusterSpec, DrillSpec
 from outlast._internal.base.config.drill import ENTRY_HOST
 from outlast._internal.base.errors import ClusterError, ConfigError, UnavailableError
@@ -104,8 +106,9 @@ async def in_place(name: str, request: PlaceRequest, *, resume: bool) -> AsyncIt
                 hint="omit it, to test every failure again and compare the results",
             )
         earlier.note_configuration(request.store, cluster.attached, deployment.digest)
-        done = earlier.judged_runs(resumed.assessment) if resumed else {}
-        place = place_type(name, deployment, request, done, earlier.before_change(stored, deployment.digest))
+        place = place_type(
+            name, deployment, request, resumed, earlier.before_change(stored, deployment.digest)
+        )
         place.consumer_caveats = caveats
         if not cluster.attached.platform:
             await place.exclude_harmful_cuts()
@@ -150,7 +153,7 @@ class InPlace(AttachedPlace):
     """Tests the safe failures on the user's own cluster, and stops as soon as the cluster needs a repair.
 
     Args:
-        done: The runs that a resumed assessment has already made, by the name of their failure.
+        resumed: The assessment that this one goes on with, or None.
         before: The directory and the results of the last assessment from before the configuration changed. The
             report compares with them.
     """
@@ -160,14 +163,15 @@ class InPlace(AttachedPlace):
         name: str,
         deployment: RunningDeployment,
         request: PlaceRequest,
-        done: Mapping[str, RunEnd],
+        resumed: earlier.EarlierAssessment | None,
         before: tuple[str, tuple[TestedFailure, ...]],
     ) -> None:
         super().__init__(name, deployment.subject, deployment.names, request)
         self.title = f"in place, on the attached cluster {name}"
         self.deployment = deployment
         self.consumer_caveats: Sequence[str] = ()
-        self._done = dict(done)
+        self._resumed = resumed
+        self._done: set[str] = set()
         self._before = before
         # How long to wait for the cluster to become healthy. This is shortened after a run that has already waited
         # for recovery.
@@ -202,18 +206,19 @@ class InPlace(AttachedPlace):
             self._listed.clear()
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode | ExcludedFailure]:
-        """Return the failures to test.
-
-        When an assessment is resumed, the failures that were already tested come first. Their stored results are
-        then recorded at once, so that another interruption cannot lose them.
-        """
         failures = list(super().failures(spec))
         if spec.system == SYSTEM and not postgres_starts_at_boot(stack_of(spec)):
             failures = [_with_operator(failure) for failure in failures]
-        return sorted(
-            failures,
-            key=lambda failure: not (isinstance(failure, FailureMode) and failure.drill.name in self._done),
-        )
+        return failures
+
+    def adopt_finished_runs(self, experiments: Sequence[Experiment]) -> None:
+        if self._resumed is None:
+            return
+        journal = open_journal(self.store)
+        for record in earlier.finished_runs(self._resumed.assessment, experiments):
+            journal.append(record)
+            if not record.is_before_repair:
+                self._done.add(record.trial.failure)
 
     def fitted_step(self, failure: FailureMode, cluster: AttachedCluster) -> FailureMode:
         """Return a cautious step that forces no failover, and lets a node diverge only if that is allowed."""
@@ -322,9 +327,6 @@ class InPlace(AttachedPlace):
         return replace(outline, failures=failures, caveat=" ".join(caveats))
 
     async def run(self, run: PlacedRun) -> RunEnd:
-        """Return the stored result if a resumed assessment has already run this drill. Otherwise run the drill."""
-        if end := self._done.pop(run.drill.name, None):
-            return end
         end = await super().run(run)
         if run.drill.tour and was_unhealthy(end):
             self._unhealthy_step = run.drill.name

@@ -17,6 +17,7 @@ from outlast._internal.assess.attached.drills import (
     repeat_on_lab,
 )
 from outlast._internal.assess.attached.health import healthy_primary
+from outlast._internal.assess.experiment import Experiment
 from outlast._internal.assess.place import AssessedPlace, ExcludedFailure, PlacedRun
 from outlast._internal.base.clock import deadline_ns, now_ns
 from outlast._internal.base.config import ClusterSpec, DrillSpec
@@ -152,6 +153,9 @@ class AttachedPlace(AssessedPlace):
     @property
     def store(self) -> Path:
         return self.request.store
+
+    def adopt_finished_runs(self, experiments: Sequence[Experiment]) -> None:
+        """Begin the journal with the runs of the assessment that this one resumes, if there is one."""
 
     async def start(self) -> None:
         """Do any setup that the first drill needs. A dry run does not call this. Raises OutlastError."""

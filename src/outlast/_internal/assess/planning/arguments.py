@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
+from outlast._internal.assess.selection import FailureSelection
 from outlast._internal.base.lab_differences import ACCEPT_ON, ACCEPT_OPTION
 from outlast._internal.base.secrets import redacted_command
 from outlast._internal.experiments.campaigns.executor_choice import LOCAL
@@ -18,6 +19,7 @@ class AssessArguments:
         program: The command line after ``--``.
         rto: The longest acceptable downtime, in seconds.
         budget: The time limit in seconds, or None if the user has set none.
+        reports: The files to which the command writes its reports.
         typed: The command line alone, if an ``outlast.yaml`` supplied the rest. Printed commands name that file
             instead of repeating its values, which may be secret.
     """
@@ -48,6 +50,10 @@ class AssessArguments:
     jobs: int | None = None
     in_place: bool = False
     resume: bool = False
+    exitfirst: bool = False
+    last_failed: bool = False
+    is_seed_stated: bool = field(default=False, compare=False)
+    reports: tuple[str, ...] = field(default=(), compare=False)
     compose: tuple[str, ...] = ()
     allow_network: bool = False
     kubernetes: str | None = None
@@ -109,11 +115,27 @@ class AssessArguments:
                 "--accept": ",".join(self.accept),
                 "--skip": self.skip,
                 "--no-simulate": self.no_simulate,
+                "--exitfirst": self.exitfirst,
                 "--seed": str(self.seed),
             }
         )
         program = ["--", *self.program] if self.program else []
         return redacted_command([*self.base_command(), *options, *program])
+
+    def with_only(self, only: tuple[str, ...]) -> AssessArguments:
+        """Return the arguments for fewer failures, without the acceptance of those that no longer run."""
+        selection = FailureSelection(only=only)
+        accept = tuple(value for value in self.accept if selection.runs_any(value.partition(":")[0]))
+        return replace(self, only=only, accept=accept, typed=self.typed and self.typed.with_only(only))
+
+    def with_seed(self, seed: int) -> AssessArguments:
+        return replace(self, seed=seed, typed=self.typed and self.typed.with_seed(seed))
+
+    def selection(self) -> FailureSelection:
+        """Return the failures to run and to accept. Raises ConfigError."""
+        return FailureSelection(
+            only=self.only, accepted=self.accept, skipped=self.skip, exits_first=self.exitfirst
+        )
 
     def replay_only(self, failure: str) -> str:
         return replace(self.typed or self, only=(failure,), accept=()).replay()

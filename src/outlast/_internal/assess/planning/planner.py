@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import math
 import shutil
+import time
 from collections.abc import AsyncIterator, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -25,12 +26,16 @@ from outlast._internal.assess.planning.listener import AssessmentListener
 from outlast._internal.assess.planning.program import read_program
 from outlast._internal.assess.planning.start import forecast_start
 from outlast._internal.assess.program_labs import ProgramLabs
+from outlast._internal.assess.record import open_journal
 from outlast._internal.assess.request import AssessmentRequest, StartForecast
-from outlast._internal.assess.selection import FailureSelection
+from outlast._internal.assess.resuming.inputs import describe_inputs, save_inputs
+from outlast._internal.assess.resuming.last_failed import select_last_failed
+from outlast._internal.assess.resuming.resume import choose_resumed
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.config import ClusterSpec
 from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.base.lab_differences import decisive_summary
+from outlast._internal.base.wording import plural
 from outlast._internal.experiments.campaigns.executor_choice import LOCAL, executors, scheduler_address
 from outlast._internal.lab.clusters.lifecycle import check_spec
 from outlast._internal.lab.hosts.state import new_run_folder
@@ -49,16 +54,39 @@ class Planner:
     def __init__(self, arguments: AssessArguments, listener: AssessmentListener) -> None:
         self._arguments, self._listener = arguments, listener
         self._objectives = read_objectives(arguments.rto, arguments.rpo)
-        self._selection = FailureSelection(
-            only=arguments.only, accepted=arguments.accept, skipped=arguments.skip
-        )
+        self._selection = arguments.selection()
         self._opened = contextlib.AsyncExitStack()
 
     @contextlib.asynccontextmanager
     async def planned(self) -> AsyncIterator[RunnablePlan]:
         """Yield the plan. Unless this is a dry run, its place is ready until the block ends. Raises OutlastError."""
+        started_ns = time.time_ns()
         async with self._opened:
-            yield await (self._in_labs() if self._arguments.is_in_labs else self._on_users_cluster())
+            plan = await (self._in_labs() if self._arguments.is_in_labs else self._on_users_cluster())
+            inputs = describe_inputs(self._arguments, plan, started_ns)
+            if self._arguments.resume and isinstance(plan.place, LabPlace):
+                plan.place.store, inputs = choose_resumed(self._arguments, inputs)
+                plan = self._resume(plan, inputs.seed)
+            if not self._arguments.dry_run:
+                save_inputs(plan.place.store, inputs)
+            yield plan
+
+    def _resume(self, plan: RunnablePlan, seed: int) -> RunnablePlan:
+        """Return the plan with the seed of the assessment that it goes on with."""
+        if self._arguments.dry_run:
+            finished = plural(len(open_journal(plan.place.store).records), "finished run")
+            self._listener.progress(f"--resume would keep {finished} of this plan")
+        replay = self._arguments.with_seed(seed).replay()
+        return replace(plan, request=replace(plan.request, seed=seed, replay=replay))
+
+    def _narrow_to_last_failed(self, place: AssessedPlace, spec: ClusterSpec) -> None:
+        """Apply ``--last-failed`` to the arguments, if it is set."""
+        if not self._arguments.last_failed:
+            return
+        runnable = [failure.drill.name for failure in place.runnable_failures(spec)]
+        only = select_last_failed(self._arguments, runnable, self._listener.progress)
+        self._arguments = self._arguments.with_only(only)
+        self._selection = self._arguments.selection()
 
     def _request(self, subject: AssessedCluster, place: AssessedPlace) -> AssessmentRequest:
         """Return a request whose budget starts now."""
@@ -85,14 +113,15 @@ class Planner:
         if arguments.program:
             subject, review, program = await read_program(arguments, self._listener, self._objectives.rto_s)
             place = ProgramLabs(program, arguments.replay_only)
-            request = replace(self._request(subject, place), review=review, program=program)
         else:
             subject, review = await read_cluster(arguments, self._listener)
             place = LabPlace()
-            request = replace(self._request(subject, place), review=review)
+            program = None
         spec = spec_to_run(subject.spec)
         check_spec(spec)
         self._check_names(place.failures(spec))
+        self._narrow_to_last_failed(place, spec)
+        request = replace(self._request(subject, place), review=review, program=program)
         if arguments.executor == LOCAL:
             before_ns = now_ns()
             # Where no fix is tried, it does not help that the review's corrections would let the cluster start.
@@ -131,6 +160,10 @@ class Planner:
 
     async def _on_users_cluster(self) -> RunnablePlan:
         """Plan for the user's running cluster, or for a scratch copy that the user's own tools build."""
+        if self._arguments.resume and self._arguments.last_failed:
+            self._arguments = self._arguments.with_only(
+                select_last_failed(self._arguments, (), self._listener.progress)
+            )
         arguments, store = self._arguments, new_run_folder("assess")
         self._opened.callback(_remove_if_unused, store)
         wanted = PlaceRequest(
@@ -147,7 +180,9 @@ class Planner:
         )
         place = await self._opened.enter_async_context(_attached_place(arguments, wanted))
         subject = place.subject
+        self._narrow_to_last_failed(place, spec_to_run(subject.spec))
         plan = plan_of(self._request(subject, place))
+        place.adopt_finished_runs(plan.experiments)
         if arguments.dry_run:
             return plan
         if arguments.in_place and not await self._listener.confirm(outline_of(plan), place.lab):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from typing import Final
 
 from outlast._internal.assess.patch_writer import CORRECTIONS
@@ -36,12 +37,14 @@ async def forecast_start(
     forecast, timeout_s = StartForecast(), _DRY_RUN_CHECK_S if dry_run else _CHECK_S
     try:
         prepared = await provide_programs(spec, lab_folder("assess"), progress)
-        forecast = StartForecast(differences=prepared.differences)
+        forecast = StartForecast(
+            differences=prepared.differences, versions=system(spec.system).installed_versions(prepared)
+        )
         await system(spec.system).check_startable(spec, timeout_s)
     except ConfigError as error:
         if not await _starts_once_corrected(spec, review, timeout_s):
             raise
-        return StartForecast(differences=forecast.differences, error=error.message)
+        return replace(forecast, error=error.message)
     return forecast
 
 

@@ -12,6 +12,7 @@ from xml.etree.ElementTree import Element
 from outlast._internal.assess.report.duties import duty_names, is_failing, labelled_state
 from outlast._internal.assess.report.exceptions import acceptance_notes
 from outlast._internal.assess.report.findings import FindingEntry, finding_entries, rerun_result
+from outlast._internal.assess.report.inconclusive import describe_inconclusive_runs
 from outlast._internal.assess.report.labels import is_simulated, proof_text
 from outlast._internal.assess.report.recovery import recovery_rows
 from outlast._internal.assess.report.setbacks import setback_lines
@@ -53,6 +54,8 @@ def junit(assessment: Assessment) -> str:
         **{f"warning.{number}": text for number, text in enumerate(assessment.warnings, 1)},
         **junit_properties(assessment.differences),
     }
+    for number, text in enumerate(describe_inconclusive_runs(assessment), start=1):
+        figures[f"inconclusive_run.{number}"] = text
     for failure in assessment.tested:
         figures[f"{failure.name}.acked_lost"] = failure.acked_lost
         figures[f"{failure.name}.outage_s"] = failure.outage_s

@@ -13,6 +13,7 @@ from outlast._internal.assess.report.changes import (
 from outlast._internal.assess.report.exceptions import acceptance_notes, listed_failures
 from outlast._internal.assess.report.findings import finding_entries, rerun_result
 from outlast._internal.assess.report.guesses import guess_marks, with_guesses
+from outlast._internal.assess.report.inconclusive import describe_inconclusive_runs
 from outlast._internal.assess.report.labels import verdict_label
 from outlast._internal.assess.report.setbacks import setback_lines
 from outlast._internal.assess.report.timeline import draw_timeline
@@ -48,6 +49,7 @@ def html(assessment: Assessment) -> str:
         rto_objective=recovery.rto_objective(assessment.objectives),
         scale_s=max([*outages_s, assessment.objectives.rto_s or 0]) or 1,
         entries=finding_entries(assessment),
+        inconclusive_runs=describe_inconclusive_runs(assessment),
         untested=summary.untested_by_reason(assessment),
         simulation_note=summary.simulation_note(assessment),
         review=merged(assessment.review),

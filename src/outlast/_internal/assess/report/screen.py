@@ -22,6 +22,7 @@ from outlast._internal.assess.report.findings import (
     rerun_result,
 )
 from outlast._internal.assess.report.headline import add_headline
+from outlast._internal.assess.report.inconclusive import INCONCLUSIVE_RUNS, describe_inconclusive_runs
 from outlast._internal.assess.report.labels import is_simulated, proof_text
 from outlast._internal.assess.report.setbacks import setback_lines
 from outlast._internal.assess.report.summary import untested_by_reason, unverified_advice
@@ -102,6 +103,7 @@ class SummaryScreen:
         self._findings()
         self._waits()
         self._risks()
+        self._inconclusive_runs()
         self._review()
         self._limits()
         self._simulation()
@@ -189,6 +191,10 @@ class SummaryScreen:
         ]
         self._section("Remaining risks", risks)
 
+    def _inconclusive_runs(self) -> None:
+        texts = describe_inconclusive_runs(self._assessment)
+        self._section(INCONCLUSIVE_RUNS, [(("   - ", "yellow"), text) for text in texts])
+
     def _review(self) -> None:
         errors, warnings = self._review_items("error", "bold red"), self._review_items("warning", "yellow")
         items_max = min(len(errors), self._room.items) + min(len(warnings), self._room.remarks)
@@ -252,7 +258,8 @@ def _finding_title(entry: FindingEntry, subject: str) -> str:
     finding = entry.finding
     marks = f" ({', '.join(entry.marks)})" if entry.marks else ""
     others = f" (and {count(len(finding.other_failures), 'other failure')})" if finding.other_failures else ""
-    return f"{entry.title}{marks}: {subject}{others}."
+    frequency = f", in {finding.failed} of {finding.runs} runs" if finding.failed < finding.runs else ""
+    return f"{entry.title}{marks}: {subject}{frequency}{others}."
 
 
 def _cause_and_fix(entry: FindingEntry, cause: str) -> str:

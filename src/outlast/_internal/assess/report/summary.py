@@ -34,6 +34,7 @@ _WHAT_HAPPENED: Final = {
 _ENDED_EARLY: Final = {
     "interrupted": "The assessment was interrupted; these are the results so far.",
     "budget": "The time budget ran out; these are the results so far. Raise --budget for the rest.",
+    "exitfirst": "--exitfirst ended the assessment at its first finding.",
 }
 
 
@@ -210,6 +211,8 @@ def early_end(assessment: Assessment) -> str:
         reasons.append(f"{lead}: {assessment.stopped}")
     elif assessment.in_place and assessment.ended != "complete":
         reasons.append("Check the cluster with outlast status, and add --resume to go on.")
+    elif assessment.ended == "interrupted" and assessment.failure_verdicts and not assessment.place:
+        reasons.append("Add --resume to go on.")
     return " ".join(filter(None, reasons))
 
 

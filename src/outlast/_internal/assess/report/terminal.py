@@ -29,6 +29,7 @@ from outlast._internal.assess.report.exceptions import (
 from outlast._internal.assess.report.findings import FindingEntry, finding_entries, rerun_result
 from outlast._internal.assess.report.guesses import add_guesses, guess_marks, with_guesses
 from outlast._internal.assess.report.headline import add_headline
+from outlast._internal.assess.report.inconclusive import INCONCLUSIVE_RUNS, describe_inconclusive_runs
 from outlast._internal.assess.report.labels import proof_text
 from outlast._internal.assess.report.recovery import (
     footnotes,
@@ -323,6 +324,10 @@ def _several(items: Sequence[str], verbose: bool) -> str:
 
 
 def _limits(out: Lines, assessment: Assessment, verbose: bool) -> None:
+    if assessment.inconclusive_runs:
+        out.heading(INCONCLUSIVE_RUNS)
+    for text in describe_inconclusive_runs(assessment):
+        out.prose(text, lead=("   - ", "yellow"))
     if assessment.warnings:
         out.heading("Warnings")
     for warning in assessment.warnings:

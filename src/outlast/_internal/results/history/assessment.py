@@ -196,6 +196,23 @@ class UntestedItem:
 
 
 @dataclass(frozen=True, slots=True)
+class InconclusiveRun:
+    """A run that left at least one check without a verdict. It stays listed, whatever its repeat showed.
+
+    Attributes:
+        failure: The name of the failure.
+        seen: What its other checks reported, if they did not pass.
+        store: The run's directory, or "" if it ended without one.
+    """
+
+    failure: str
+    with_fix: bool
+    reason: str
+    seen: tuple[str, ...] = ()
+    store: str = ""
+
+
+@dataclass(frozen=True, slots=True)
 class SimulationEffort:
     """How many scenarios the simulation ran, and for how many seconds."""
 
@@ -247,6 +264,7 @@ class Assessment:
         reasons: Why the verdict is not ``pass``. Assessments of earlier releases have none.
         coverage: The matrix of hosts and duties, for the unpatched files.
         coverage_with_fix: The same matrix with the recommended change.
+        failure_verdicts: The verdict on each planned failure, by name. It lacks those that ``--exitfirst`` skipped.
     """
 
     verdict: Literal["pass", "fail", "unknown"]
@@ -261,7 +279,7 @@ class Assessment:
     warnings: tuple[str, ...] = ()
     recommendation: TriedRemedy | None = None
     sources: tuple[str, ...] = ()
-    ended: Literal["complete", "budget", "interrupted", "stopped"] = "complete"
+    ended: Literal["complete", "budget", "interrupted", "stopped", "exitfirst"] = "complete"
     started: str = ""
     duration_s: float = 0.0
     differences: tuple[LabDifference, ...] = ()
@@ -286,6 +304,8 @@ class Assessment:
     reasons: tuple[str, ...] = ()
     coverage: tuple[HostDuty, ...] = ()
     coverage_with_fix: tuple[HostDuty, ...] = ()
+    inconclusive_runs: tuple[InconclusiveRun, ...] = ()
+    failure_verdicts: Mapping[str, str] = field(default_factory=dict)
 
 
 DOWNTIME_KINDS: Final = frozenset(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final, Literal
 
@@ -76,6 +76,11 @@ class HostDuty:
     is_testable: bool = True
     is_accepted: bool = False
 
+    @property
+    def is_decided(self) -> bool:
+        """Whether another run of the same step has nothing to add."""
+        return self.state != "untested" or not self.is_testable
+
 
 def is_tour_step(name: str) -> bool:
     return name.startswith(f"{TOUR}-")
@@ -86,6 +91,12 @@ def open_duties(coverage: Iterable[HostDuty]) -> list[HostDuty]:
     return [
         duty for duty in coverage if duty.state == "untested" and duty.is_testable and not duty.is_accepted
     ]
+
+
+def undecided_duties(planned: Iterable[HostDuty], results: Sequence[HostDuty]) -> list[HostDuty]:
+    """Return the duties, planned or met during a step, on which its runs have no result."""
+    decided = {(duty.host, duty.duty) for duty in results if duty.is_decided}
+    return [duty for duty in (*planned, *results) if (duty.host, duty.duty) not in decided]
 
 
 def combined(duties: Iterable[HostDuty]) -> list[HostDuty]:

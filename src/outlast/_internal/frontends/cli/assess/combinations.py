@@ -29,6 +29,9 @@ _NOT_FOR_A_REVIEW: Final = (
     "translate",
     "dry_run",
     "in_place",
+    "resume",
+    "exitfirst",
+    "last_failed",
     "compose",
     "allow_network",
     "kubernetes",
@@ -37,7 +40,7 @@ _NOT_FOR_A_REVIEW: Final = (
 """The options that ``--review-only`` rejects. They request a report, another mode, or a change to the input."""
 _ANYWHERE: Final = (
     *("sources", "rto", "rpo", "budget", "only", "accept", "dry_run", "no_simulate"),
-    *("html_file", "junit_file", "seed", "as_json"),
+    *("html_file", "junit_file", "seed", "as_json", "exitfirst", "last_failed"),
 )
 _OWN_OPTIONS: Final = {
     "--in-place": ("in_place", "yes", "resume", "ignore"),
@@ -45,7 +48,7 @@ _OWN_OPTIONS: Final = {
     "--kubernetes": ("kubernetes", "allow", "accept_differences", "cluster", "sets", "ignore"),
 }
 _FOR_A_PROGRAM: Final = (
-    *("setup", "http", "profile", "sets", "accept_differences", "jobs"),
+    *("setup", "http", "profile", "sets", "accept_differences", "jobs", "resume"),
     *("cluster", "ignore", "sarif_file", "translate", "system", "nodes", "format_"),
 )
 
@@ -81,8 +84,8 @@ def check_combination(sources: tuple[str, ...], program: Sequence[str], options:
             hint="for example: outlast assess patroni.yml haproxy.cfg, or outlast assess patroni; "
             "or write an outlast.yaml",
         )
-    if not options.in_place and (options.yes or options.resume):
-        raise ConfigError("requires --in-place", key="--yes" if options.yes else "--resume")
+    if options.yes and not options.in_place:
+        raise ConfigError("requires --in-place", key="--yes")
     if options.allow_network and not options.compose:
         raise ConfigError("requires --compose", key="--allow-network")
     if options.allow and options.kubernetes is None:

@@ -130,7 +130,16 @@ def _is_program(words: Sequence[str], before: Mapping[str, object]) -> bool:
     ),
     click.option("--yes", is_flag=True, help="With --in-place: start without asking."),
     click.option(
-        "--resume", is_flag=True, help="With --in-place: go on with the last assessment of this cluster."
+        "--resume",
+        is_flag=True,
+        help="Go on with the last assessment of the same inputs, in labs or in place.",
+    ),
+    click.option("--exitfirst", "-x", is_flag=True, help="Stop at the first finding, and seek no fix."),
+    click.option(
+        "--last-failed",
+        "--lf",
+        is_flag=True,
+        help="Test only what failed or had no verdict last time, as --only does. If nothing did, test everything.",
     ),
     click.option(
         "--compose",

@@ -30,8 +30,8 @@ PROGRAM_KEYS: Final = {
 }
 """The keys that describe the user's program, with their descriptions."""
 _WORKLOAD: Final = ("workload", "command")
-_CONSENT: Final = ("in_place", "yes", "resume", "allow", "allow_network", "compose", "kubernetes", "executor")
-_FOR_ONE_RUN: Final = ("dry_run", "json", "skip")
+_CONSENT: Final = ("in_place", "yes", "allow", "allow_network", "compose", "kubernetes", "executor")
+_FOR_ONE_RUN: Final = ("dry_run", "json", "skip", "resume", "last_failed")
 _NO_CONSENT: Final = "a file cannot give consent to reach or break anything outside Outlast's own labs"
 _HINTS: Final = {
     **dict.fromkeys(("program", "command"), "the program's command belongs in argv"),

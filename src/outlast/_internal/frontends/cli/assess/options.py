@@ -40,3 +40,5 @@ class AssessOptions(RunOptions):
     allow: tuple[str, ...] = ()
     setup: tuple[str, ...] = ()
     http: tuple[str, ...] = ()
+    exitfirst: bool = False
+    last_failed: bool = False

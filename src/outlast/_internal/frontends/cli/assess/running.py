@@ -44,6 +44,8 @@ def arguments_of(
     return replace(
         AssessArguments(sources=sources, program=program, **shared),
         budget=options.budget if "budget" in given_options() else None,
+        is_seed_stated="seed" in given_options(),
+        reports=tuple(filter(None, [options.html_file, options.junit_file, options.sarif_file])),
         sets=tuple(setting for setting in options.sets if setting != ACCEPT_ON),
         accept_differences=options.accept_differences or ACCEPT_ON in options.sets,
     )

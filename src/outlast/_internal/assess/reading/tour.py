@@ -1,0 +1,92 @@
+"""Adds the duties that a step of the tour recorded to the outcome of its run."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from outlast._internal.assess.experiment import Experiment
+from outlast._internal.assess.outcome import Occurrence, RunOutcome
+from outlast._internal.assess.reading.checks import is_void
+from outlast._internal.assess.reading.shown_run import ShownRun, read_details
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.assessment import FindingKind
+from outlast._internal.results.history.coverage import (
+    DUTIES,
+    FOLLOWS,
+    REJOINS,
+    TAKES_OVER,
+    HostDuty,
+    keeps_writes_going,
+    undecided_duties,
+)
+
+
+@dataclass(frozen=True, slots=True)
+class _StepDetails:
+    duties: tuple[HostDuty, ...] = ()
+
+
+def add_duties(outcome: RunOutcome, run: ShownRun, experiment: Experiment) -> RunOutcome:
+    """Return the outcome with a finding for each failed duty, or with a gap if a planned duty is unproved."""
+    check = run.check(DUTIES)
+    if check is None:
+        return outcome
+    if check.verdict not in (Verdict.PASS, Verdict.FAIL):
+        return replace(outcome, gap=outcome.gap or check.summary)
+    duties = []
+    for duty in read_details(check, _StepDetails).duties:
+        if _counts(duty, outcome, run):
+            duties.append(duty)
+    outcome = add_failed_duties(outcome, [duty for duty in duties if duty.state == "failed"])
+    outcome = replace(outcome, duties=tuple(_time_duty(duty, outcome, experiment) for duty in duties))
+    missing = undecided_duties(experiment.failure.duties, duties)
+    if missing and not outcome.gap and check.verdict is Verdict.PASS:
+        gap = f"the step did not show that {missing[0].host} {missing[0].duty} ({check.summary})"
+        return replace(outcome, gap=gap)
+    return outcome
+
+
+def _counts(duty: HostDuty, outcome: RunOutcome, run: ShownRun) -> bool:
+    """Return whether a duty enters the matrix. A disturbed step proves nothing, but what it saw fail counts."""
+    if duty.state == "failed":
+        return not is_void(_classify_duty(duty, outcome), run)
+    is_overloaded = any(check.obstacle == "overload" for check in run.checks)
+    return outcome.rules_anything_out and not is_overloaded
+
+
+def add_failed_duties(outcome: RunOutcome, failed: Sequence[HostDuty]) -> RunOutcome:
+    """Return the outcome with the findings that these duties stand for."""
+    reasons: dict[FindingKind, list[str]] = {}
+    for duty in failed:
+        reasons.setdefault(_classify_duty(duty, outcome), []).append(duty.reason)
+    found = dict(outcome.found)
+    for kind, texts in reasons.items():
+        found[kind] = replace(found.get(kind, Occurrence("")), summary="; ".join(texts))
+    return replace(outcome, found=found, open_kinds=outcome.open_kinds.difference(found))
+
+
+def _classify_duty(duty: HostDuty, outcome: RunOutcome) -> FindingKind:
+    if duty.duty in (FOLLOWS, REJOINS):
+        return FindingKind.NO_REJOIN
+    if not keeps_writes_going(duty.duty):
+        return FindingKind.FEATURE_LOST
+    if FindingKind.SLOW_RECOVERY in outcome.found:
+        return FindingKind.SLOW_RECOVERY
+    if duty.duty == TAKES_OVER or FindingKind.NO_FAILOVER in outcome.found:
+        return FindingKind.NO_FAILOVER
+    return FindingKind.SLOW_RECOVERY
+
+
+def _time_duty(duty: HostDuty, outcome: RunOutcome, experiment: Experiment) -> HostDuty:
+    """Give a duty the clients' downtime, and the blame if that failed the run. Its own figure includes its probes."""
+    if duty.downtime_s is None or outcome.outage_s is None:
+        return duty
+    downtime_s = min(duty.downtime_s, outcome.outage_s)
+    if keeps_writes_going(duty.duty):
+        duty = replace(duty, downtime_s=downtime_s)
+    limit_s = experiment.outage_limit_s
+    if FindingKind.SLOW_RECOVERY in outcome.found and duty.state == "proved" and downtime_s > limit_s:
+        reason = f"{duty.reason}, but that took {downtime_s:.1f} s; the limit is {limit_s:g} s"
+        return replace(duty, state="failed", reason=reason)
+    return duty

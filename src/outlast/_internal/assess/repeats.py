@@ -1,0 +1,125 @@
+"""The one policy that decides whether an assessment runs a drill again.
+
+A repeat only adds a record to the journal. It can settle what an earlier run left open, and never replaces that run.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Final
+
+from outlast._internal.assess.cases import Attempt, Confirmed, FailureCase, Proof
+from outlast._internal.assess.judge import judge_failure
+from outlast._internal.assess.outcome import DATA_KINDS
+from outlast._internal.assess.trials import Trial
+from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.assessment import FindingKind
+from outlast._internal.results.history.coverage import TAKES_OVER, undecided_duties
+
+SEVERE: Final = DATA_KINDS | {FindingKind.NO_FAILOVER}
+RUNS_MAX: Final = 3
+"""The number of runs up to which a drill with a severe finding is repeated, to estimate how often it fails."""
+FAILED_STARTS_MAX: Final = 2
+
+
+class RepeatReason(StrEnum):
+    """Why a drill runs again. Each value completes the words "running again"."""
+
+    INCONCLUSIVE = "after an inconclusive run"
+    REUSED_LAB = "in a new lab, because the first run reused one"
+    DETOUR = "with the loss of {node}, to get past a failure"
+    CONFIRMATION = "to confirm the result"
+
+
+@dataclass(frozen=True, slots=True)
+class PendingTrial:
+    """A request for one more run of a trial.
+
+    Attributes:
+        is_extra: Whether the run is optional, so that the assessment is complete without it.
+        repeat: Why the trial runs again, or None if this is its first run.
+        detour: The node that a step of the tour loses instead of its own, or "".
+    """
+
+    trial: Trial
+    is_extra: bool = False
+    repeat: RepeatReason | None = None
+    detour: str = ""
+
+
+def repeat_for_verdict(case: FailureCase) -> PendingTrial | None:
+    """Return the repeat that a failure needs after its runs so far, or None."""
+    trial = case.first
+    if not trial.outcomes:
+        return None
+    if _is_reused_lab_suspect(trial):
+        return PendingTrial(trial, repeat=RepeatReason.REUSED_LAB)
+    if _is_worth_another_attempt(case):
+        return PendingTrial(trial, repeat=RepeatReason.INCONCLUSIVE)
+    if node := _choose_detour(trial):
+        return PendingTrial(trial, repeat=RepeatReason.DETOUR, detour=node)
+    return None
+
+
+def repeat_for_proof(attempt: Attempt, *, is_extra: bool = False) -> PendingTrial | None:
+    """Return a run with a fix, until the runs have verified or refuted that fix."""
+    if attempt.proof is not Proof.OPEN or attempt.trial is None:
+        return None
+    reason = RepeatReason.CONFIRMATION if attempt.trial.outcomes else None
+    return PendingTrial(attempt.trial, is_extra, reason)
+
+
+def repeat_for_frequency(finding: Confirmed) -> PendingTrial | None:
+    """Return an optional run that shows how often a severe finding occurs, or None."""
+    trial = finding.case.first
+    if finding.kind not in SEVERE or finding.is_accepted:
+        return None
+    if len(trial.outcomes) >= RUNS_MAX or trial.is_hopeless:
+        return None
+    return PendingTrial(trial, is_extra=True, repeat=RepeatReason.CONFIRMATION)
+
+
+def cannot_start(cases: Sequence[FailureCase]) -> bool:
+    """Return whether to give up because the cluster or the user's program does not start.
+
+    Every run must have ended with an error of the cluster or the program. That must have happened
+    ``FAILED_STARTS_MAX`` times, unless it is sure to happen again.
+    """
+    runs = [run for case in cases for run in case.first.outcomes]
+    is_sure = len(runs) >= FAILED_STARTS_MAX or any(run.is_refused for run in runs)
+    return is_sure and all(run.is_cluster_error or run.is_program_error for run in runs)
+
+
+def _is_reused_lab_suspect(trial: Trial) -> bool:
+    """Return whether the only run so far reused a lab, and was inconclusive or found something unexpected."""
+    if trial.attempts or len(trial.outcomes) > 1:
+        return False
+    run = trial.outcomes[0]
+    unexpected = set(run.found)
+    if trial.experiment.failure.unavoidable:
+        unexpected -= {FindingKind.NO_FAILOVER, FindingKind.SLOW_RECOVERY}
+    return bool(unexpected or run.gap)
+
+
+def _is_worth_another_attempt(case: FailureCase) -> bool:
+    trial = case.first
+    if trial.is_complete or trial.is_hopeless:
+        return False
+    if judge_failure(case) is Verdict.UNKNOWN:
+        return True
+    # The verdict is known, but the step was too disturbed to show any duty for the matrix.
+    return bool(trial.experiment.failure.duties) and not any(run.duties for run in trial.outcomes)
+
+
+def _choose_detour(trial: Trial) -> str | None:
+    """If another host's failure kept a step from trying its takeover, return an untried node to lose instead."""
+    failure = trial.experiment.failure
+    if not any(run.has_failed_duty for run in trial.outcomes):
+        return None
+    results = [duty for run in trial.outcomes for duty in run.duties]
+    if all(duty.duty != TAKES_OVER for duty in undecided_duties(failure.duties, results)):
+        return None
+    tried = {run.detour for run in trial.outcomes}
+    return next((node for node in failure.detours if node not in tried), None)

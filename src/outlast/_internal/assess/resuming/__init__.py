@@ -1,0 +1,1 @@
+"""Finds the earlier assessments of the same cluster or program, for ``--resume`` and ``--last-failed``."""

@@ -1,0 +1,68 @@
+"""Makes one run of a trial at its place, and describes its start and its end for the user."""
+
+from __future__ import annotations
+
+import secrets
+from dataclasses import replace
+
+from outlast._internal.assess.outcome import RunOutcome
+from outlast._internal.assess.place import PlacedRun
+from outlast._internal.assess.reading.run import read_outcome
+from outlast._internal.assess.repeats import PendingTrial
+from outlast._internal.assess.status import label_of
+from outlast._internal.assess.trials import Trial
+from outlast._internal.base.errors import ConfigError, UnavailableError
+
+
+async def run_trial(pending: PendingTrial, first_seed: int) -> RunOutcome:
+    """Run a trial whose drill file has been written. Raises PlaceUnusableError."""
+    trial = pending.trial
+    experiment = trial.experiment
+    seed = first_seed + len(trial.attempts)
+    try:
+        end = await experiment.place.run(_place_run(pending, seed))
+    except (UnavailableError, ConfigError) as error:
+        # The executor or a file has become unavailable. Keep the findings so far.
+        return RunOutcome(seed=seed, gap=error.message, is_refused=True, detour=pending.detour)
+    return replace(read_outcome(end, experiment, seed, trial.suspected), detour=pending.detour)
+
+
+def _place_run(pending: PendingTrial, seed: int) -> PlacedRun:
+    trial = pending.trial
+    experiment = trial.experiment
+    drill = experiment.drill
+    if drill.tour and pending.detour:
+        drill = replace(drill, tour=replace(drill.tour, primary=pending.detour))
+    return PlacedRun(
+        failure=experiment.failure,
+        drill=drill,
+        spec=experiment.spec,
+        settings=trial.settings,
+        model_s=experiment.model_s,
+        seed=seed,
+        folder=experiment.place.store / "runs" / secrets.token_hex(4),
+        file=trial.file,
+        may_reuse_lab=not trial.outcomes and not trial.suspected,
+        is_cpu_bound=experiment.is_cpu_bound,
+    )
+
+
+def describe_start(pending: PendingTrial) -> str:
+    """Return the progress line for a run that starts."""
+    if pending.repeat is None:
+        return f"running: {label_of(pending.trial)}"
+    return f"running again {pending.repeat.format(node=pending.detour)}: {label_of(pending.trial)}"
+
+
+def describe_end(trial: Trial, outcome: RunOutcome) -> str:
+    """Return the progress line for a run that has ended."""
+    label = label_of(trial)
+    if outcome.found:
+        return f"found: {label}: {'; '.join(found.summary for found in outcome.found.values())}"
+    if outcome.is_cluster_error:
+        return f"no verdict: {label}: {outcome.error}"
+    if outcome.gap:
+        return f"no verdict: {label}: {outcome.gap}"
+    if any(earlier.found for earlier in trial.outcomes):
+        return f"passed this time, but the earlier finding counts: {label}"
+    return f"passed: {label}"
