@@ -18,7 +18,7 @@ from reports import run_of
 
 from outlast._internal.base.errors import HistoryError, UnavailableError
 from outlast._internal.experiments.campaigns.campaign import Campaign, Until
-from outlast._internal.experiments.campaigns.executor import TRIES_MAX, LocalExecutor, start_outlast
+from outlast._internal.experiments.campaigns.executor import TRIES_MAX, LocalExecutor, judged, start_outlast
 from outlast._internal.experiments.campaigns.metrics import serving_metrics
 from outlast._internal.experiments.campaigns.outcome import RunEnd
 from outlast._internal.experiments.campaigns.workers import WorkerExecutor
@@ -27,6 +27,7 @@ from outlast._internal.lab.hosts.state import new_run_folder
 from outlast._internal.lab.interfaces.http import fetch
 from outlast._internal.results.checkers.base import Evidence, Verdict
 from outlast._internal.results.checkers.overload import TOO_BUSY
+from outlast._internal.results.history.attempts import InconclusiveAttempt
 from outlast._internal.results.history.campaigns import CampaignPlan, CampaignRun, CampaignStore
 from outlast._internal.results.report.campaign import cell_columns, lines_below
 from outlast._internal.results.report.campaign_report import campaign_report
@@ -109,6 +110,21 @@ async def test_an_overloaded_run_is_retried_and_never_counted(tmp_path: Path) ->
     assert cell.runs == 50 and 0 < cell.runs - cell.counted < 10 and cell.failed == 0
     assert "inconclusive" in cell_columns(cell)[-1]
     assert any("limiting parallel runs to 1" in line for line in said)
+
+
+async def test_every_inconclusive_attempt_stays_listed_and_a_failure_is_never_retried(tmp_path: Path) -> None:
+    crash = RunEnd(70, {"error": {"message": "cannot connect with password=Winter2020x"}})
+    ends = [RunEnd(2, report(LATE)), crash, RunEnd(1, report(LOST, LATE))]
+    executor = AsyncMock(spec=["run", "places"], places=1, run=AsyncMock(side_effect=ends * 2))
+    await Campaign(stored(tmp_path), executor, Until(1), print, tries=9).run()
+    campaign = campaign_report(CampaignStore.load(tmp_path))
+    text = "\n".join(lines_below(campaign))
+    assert campaign.verdict == "fail"
+    assert LATE.summary in text and "cannot connect" in text and "Winter2020x" not in text
+
+    listed: list[InconclusiveAttempt] = []
+    assert await judged(executor, [], "seed 1", listed.append) == ends[-1].document
+    assert tuple(listed) == campaign.inconclusive_attempts
 
 
 async def test_it_ends_at_the_first_failure_or_once_the_rate_is_known(tmp_path: Path) -> None:

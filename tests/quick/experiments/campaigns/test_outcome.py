@@ -10,7 +10,7 @@ import pytest
 from histories import fault, ops, steady
 
 from outlast._internal.base.errors import ConfigError, UnavailableError, UnsuitableError
-from outlast._internal.experiments.campaigns.executor import _crash, _document
+from outlast._internal.experiments.campaigns.executor import _crash, _document, run_end
 from outlast._internal.experiments.campaigns.outcome import RunEnd, row
 from outlast._internal.frontends.cli.failure import print_failure
 from outlast._internal.results.checkers.base import Finding, Verdict
@@ -25,7 +25,9 @@ def stored(folder: Path, *faults: float) -> None:
     found = finding_document(Finding("experiment", Verdict.FAIL, "no primary within 60 s"))
     run = RunDocument("x", "patroni", "fast", 7, "outlast drill x", "now", "fail", findings=(found,))
     save_run(
-        folder / "token" / "run", History(ops(steady(0, 2)), faults=tuple(fault(at) for at in faults)), run
+        folder / "token" / "run",
+        History(ops(steady(0, 2)), faults=tuple(fault(at) for at in faults), complete=False),
+        run,
     )
 
 
@@ -46,6 +48,12 @@ def test_an_error_before_any_fault_proves_nothing(tmp_path: Path) -> None:
         document = _document(ERROR, folder)
         assert document is not None and "no primary" in RunEnd(1, document).disturbed
     assert row("", 0, 7, 3, RunEnd(1, json.loads(ERROR))).verdict == "invalid"
+
+
+def test_a_crash_does_not_erase_a_stored_failure(tmp_path: Path) -> None:
+    stored(tmp_path, 1.0)
+    end = run_end(-9, b"", b"", tmp_path / "token")
+    assert (end.document["verdict"], end.disturbed) == ("fail", "")
 
 
 def test_a_crashed_run_reports_its_signal_or_traceback() -> None:

@@ -14,7 +14,7 @@ import os
 import secrets
 import signal
 import sys
-from collections.abc import Coroutine, Iterable, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import IO, Any, Final, Protocol, TypeVar, runtime_checkable
@@ -24,11 +24,12 @@ from outlast._internal.base.errors import UnavailableError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.experiments.campaigns import capacity
-from outlast._internal.experiments.campaigns.outcome import RunEnd
+from outlast._internal.experiments.campaigns.outcome import RunEnd, inconclusive_attempt
 from outlast._internal.lab.clusters.removal import sweep
 from outlast._internal.lab.hosts.agent.syscalls import die_with_parent
 from outlast._internal.lab.hosts.state import RUNS
 from outlast._internal.results.checkers.overload import WANTED_SHARE_MAX
+from outlast._internal.results.history.attempts import InconclusiveAttempt
 
 T = TypeVar("T")
 
@@ -166,18 +167,29 @@ def run_end(code: int, out: bytes, errors: bytes, folder: Path) -> RunEnd:
     return RunEnd(code, _document(out, folder) or _crash(code, errors))
 
 
-async def judged(executor: Executor, words: Sequence[str]) -> Mapping[str, Any] | None:
+async def judged(
+    executor: Executor,
+    words: Sequence[str],
+    run: str = "the run",
+    list_attempt: Callable[[InconclusiveAttempt], None] = lambda _attempt: None,
+) -> Mapping[str, Any] | None:
     """Run a command and return its report, retrying if overload or an error leaves it without a verdict.
 
     Return None if every attempt ended that way. Raises UnavailableError if the command refuses to run.
+
+    Args:
+        run: What the caller's report calls this run.
+        list_attempt: Receives each attempt that ended without a verdict.
     """
-    for _try in range(TRIES_MAX):
+    for number in range(1, TRIES_MAX + 1):
         end = await executor.run(words)
-        if not end.disturbed:
+        attempt = inconclusive_attempt(end, run, number)
+        if attempt is None:
             if "error" in end.document:
                 error = end.document["error"]
                 raise UnavailableError(error["message"], hint=error.get("hint"))
             return end.document
+        list_attempt(attempt)
     return None
 
 
@@ -200,27 +212,27 @@ def _places_by_memory() -> int:
 
 
 def _document(out: bytes, folder: Path) -> dict[str, Any] | None:
-    """Return the report that a run printed, or None if its output is not JSON.
-
-    If the run printed an error but had already injected a fault, return the run's stored report instead.
-    """
+    """Return the report that a run printed. If it printed an error or no JSON, prefer the report that it stored."""
     try:
         printed: dict[str, Any] = json.loads(out)
     except ValueError:
-        return None
+        return _stored_report(folder)
     if "error" in printed:
-        from outlast._internal.results.history.store import (  # imported late: rarely needed
-            is_stored,
-            load_run,
-        )
-        from outlast._internal.results.report.run_report import run_report
-
-        for store in filter(is_stored, folder.glob("*/")):
-            report = run_report(*load_run(store), store)
-            if report.faults:
-                return report.to_document()
+        return _stored_report(folder) or printed
     drill: dict[str, Any] = printed["drills"][0] if "drills" in printed else printed  # chaos prints a list
     return drill
+
+
+def _stored_report(folder: Path) -> dict[str, Any] | None:
+    """Return the stored report of a run that injected a fault or finished its workload, so that no retry hides it."""
+    from outlast._internal.results.history.store import is_stored, load_run  # imported late: rarely needed
+    from outlast._internal.results.report.run_report import run_report
+
+    for store in filter(is_stored, folder.glob("*/")):
+        history, document = load_run(store)
+        if history.faults or history.complete:
+            return run_report(history, document, store).to_document()
+    return None
 
 
 def _crash(code: int, said: bytes) -> dict[str, Any]:

@@ -27,6 +27,7 @@ from outlast._internal.experiments.campaigns.executor import Executor, judged, t
 from outlast._internal.experiments.campaigns.outcome import signature
 from outlast._internal.lab.interfaces.base import Cluster, HasMonitor
 from outlast._internal.lab.interfaces.safety import adapted
+from outlast._internal.results.history.attempts import InconclusiveAttempt
 
 Schedule = tuple[TimelineEntry, ...]
 
@@ -221,6 +222,7 @@ class ScheduleSearch:
     runs: int = 0
     passed: int = 0
     failures: dict[str, Counterexample] = field(default_factory=dict)
+    inconclusive_attempts: list[InconclusiveAttempt] = field(default_factory=list)
 
     @property
     def failed(self) -> int:
@@ -244,7 +246,12 @@ class ScheduleSearch:
         schedule = self.explorer.propose()
         space, file = self.explorer.space, self.folder / f"{number}.yaml"
         write_private(file, written_drill(space.drill(schedule), space.spec))
-        report = await judged(self.executor, ["drill", str(file), "--seed", str(seed)])
+        report = await judged(
+            self.executor,
+            ["drill", str(file), "--seed", str(seed)],
+            f"run {number} ({describe(schedule)})",
+            self.inconclusive_attempts.append,
+        )
         self.runs += 1
         self.say(f"run {number}: {report['verdict'] if report else 'invalid'}: {describe(schedule)}")
         if report is None:

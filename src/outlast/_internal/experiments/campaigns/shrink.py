@@ -32,6 +32,7 @@ from outlast._internal.base.private_files import write_private
 from outlast._internal.drill.workloads import WORKLOADS
 from outlast._internal.experiments.campaigns.executor import Executor, judged, together
 from outlast._internal.experiments.campaigns.search import describe
+from outlast._internal.results.history.attempts import InconclusiveAttempt
 from outlast._internal.results.history.history import History
 
 SUSPECTS: Final = 2
@@ -247,6 +248,7 @@ class Shrinker:
     folder: Path
     say: Callable[[str], None]
     tallies: dict[str, Tally] = field(default_factory=dict)
+    inconclusive_attempts: list[InconclusiveAttempt] = field(default_factory=list)
 
     async def fewest_faults(self, first: Kept = ()) -> Reproducer | None:
         """Return the drill with a minimal failing schedule, or None if the full schedule fails too rarely.
@@ -302,7 +304,12 @@ class Shrinker:
 
     async def _once(self, file: Path, tally: Tally, seed: int) -> None:
         """Run a drill, and add the result to ``tally`` unless overload or an error spoiled every attempt."""
-        report = await judged(self.executor, ["drill", str(file), "--seed", str(seed)])
+        report = await judged(
+            self.executor,
+            ["drill", str(file), "--seed", str(seed)],
+            f"seed {seed}",
+            self.inconclusive_attempts.append,
+        )
         if report is None:
             return
         tally.runs += 1

@@ -20,6 +20,7 @@ from outlast._internal.base.errors import ClusterError, UnavailableError
 from outlast._internal.base.private_files import write_private
 from outlast._internal.experiments.campaigns.executor import Executor, judged, together
 from outlast._internal.experiments.campaigns.timings import Timing, knob_of
+from outlast._internal.results.history.attempts import InconclusiveAttempt
 from outlast._internal.results.report.connections import downtime_s
 
 FAULT_AT_S: Final = 3.0
@@ -176,6 +177,7 @@ class Tuner:
         self._seeds = itertools.count(seed)
         self._within_s = within_s
         self._say = say
+        self.inconclusive_attempts: list[InconclusiveAttempt] = []
 
     async def measure(self, timing: Timing, spec: ClusterSpec, wanted: Mapping[str, float]) -> Tolerance:
         """Measure the downtime with ``timing``, and the tolerance of stalls and of each disturbance in ``wanted``.
@@ -235,10 +237,16 @@ class Tuner:
         file = self._folder / f"{seed}.yaml"
         write_private(file, written_drill(drill, spec))
         async with self._free:
-            report = await judged(self._executor, ["drill", str(file), "--seed", str(seed)])
+            report = await judged(
+                self._executor,
+                ["drill", str(file), "--seed", str(seed)],
+                f"seed {seed} ({entry.fault})",
+                self.inconclusive_attempts.append,
+            )
         if report is None:
+            attempts = "\n".join(map(str, self.inconclusive_attempts))
             raise ClusterError(
-                "this machine was too busy to measure the timeouts reliably",
+                f"this machine was too busy to measure the timeouts reliably\n{attempts}",
                 hint="stop other programs, or pass --jobs 1",
             )
         checks: dict[str, Any] = {check["name"]: check for check in report["checks"]}

@@ -77,6 +77,7 @@ from outlast._internal.lab.interfaces.supervisor import require_lab_tasks
 from outlast._internal.lab.interfaces.wait import wait_until_ready
 from outlast._internal.lab.routes.registry import with_route
 from outlast._internal.results.checkers.base import Finding, Verdict
+from outlast._internal.results.checkers.causes.cause import Cause
 from outlast._internal.results.checkers.overload import figures, invalidate_if_overloaded
 from outlast._internal.results.history.assessment_store import in_use
 from outlast._internal.results.history.lateness import Lateness
@@ -193,7 +194,8 @@ async def _run_turns(
         accept_interruption()
         if running is None:
             return "ended early: interrupted"
-        finding = Finding("ended_early", Verdict.UNKNOWN, "interrupted before it finished")
+        cause = Cause("interrupted", "The suite was stopped, which says nothing about the cluster.")
+        finding = Finding("ended_early", Verdict.UNKNOWN, "interrupted before it finished", cause=cause)
         record(await _code_report(running.name, running.title, running.spec, [finding], begun, labs, request))
         return f"ended early: interrupted during {running.name}"
     finally:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -12,6 +13,7 @@ import click
 from outlast._internal.base.clock import timestamp
 from outlast._internal.base.config import ClusterSpec, load_cluster
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.interruption import accept_interruption
 from outlast._internal.drill.run.conclude import RunResult
 from outlast._internal.drill.run.drill import run_drill
 from outlast._internal.drill.run.preflight import preflight
@@ -178,11 +180,18 @@ async def _run(scenario: str, options: ChaosOptions, request: RunRequest) -> Run
     planned, spec = plan(scenario, options.duration_s, options, request.overrides)
     for step in planned.plan:
         request.say(f"plan: {step.at_s:g} s {step.fault} on {step.on}, heal: {step.heal}")
-    async with request.cluster(spec, f"chaos-{scenario}") as cluster:
-        # Set the limit explicitly, because not every workload checks downtime by default.
-        limit = {"outage_s": outage_model(cluster, options.route or own_route(cluster)).outage_s}
-        planned = replace(planned, drill=replace(planned.drill, checks={**limit, **planned.drill.checks}))
-        return await run_drill(cluster, prepare_drill(planned, cluster), request)
+    result: RunResult | None = None
+    try:
+        async with request.cluster(spec, f"chaos-{scenario}") as cluster:
+            # Set the limit explicitly, because not every workload checks downtime by default.
+            limit = {"outage_s": outage_model(cluster, options.route or own_route(cluster)).outage_s}
+            planned = replace(planned, drill=replace(planned.drill, checks={**limit, **planned.drill.checks}))
+            result = await run_drill(cluster, prepare_drill(planned, cluster), request)
+    except asyncio.CancelledError:
+        if result is None:
+            raise
+        accept_interruption()  # only the lab's removal was left, so the verdict stands
+    return result
 
 
 COMMANDS: Final = (chaos,)

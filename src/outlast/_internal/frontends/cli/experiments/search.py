@@ -181,7 +181,13 @@ def _report(hunt: ScheduleSearch, verdict: str, options: SearchOptions) -> None:
     if options.as_json:
         counts = {"runs": hunt.runs, "passed": hunt.passed, "failed": failed, "transitions": seen}
         print_json(
-            {"verdict": verdict, "seed": options.seed, **counts, "failures": list(map(asdict, failures))}
+            {
+                "verdict": verdict,
+                "seed": options.seed,
+                **counts,
+                "failures": list(map(asdict, failures)),
+                "inconclusive_attempts": [attempt.to_document() for attempt in hunt.inconclusive_attempts],
+            }
         )
         return
     out = Lines(OUT, label_width=9)
@@ -192,6 +198,8 @@ def _report(hunt: ScheduleSearch, verdict: str, options: SearchOptions) -> None:
         + (f" and {plural(others, 'was', 'were')} inconclusive." if others else "."),
         (f"The search observed {plural(seen, 'kind')} of state change.", "dim"),
     )
+    for attempt in hunt.inconclusive_attempts:
+        out.prose(str(attempt))
     for failure in failures:
         out.heading(f"{plural(failure.times, 'run')} failed: {failure.signature}")
         out.field("Faults", f"{failure.schedule} (first seen in run {failure.run})")

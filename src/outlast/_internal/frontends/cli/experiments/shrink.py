@@ -168,8 +168,18 @@ async def shrink(run: str, options: ShrinkOptions) -> int:
     )
     if options.as_json:
         fields = asdict(shrunk)
-        print_json({"from": fields.pop("source"), **fields})
+        print_json(
+            {
+                "from": fields.pop("source"),
+                **fields,
+                "inconclusive_attempts": [
+                    attempt.to_document() for attempt in shrinker.inconclusive_attempts
+                ],
+            }
+        )
     else:
+        for attempt in shrinker.inconclusive_attempts:
+            say(str(attempt))
         _print_result(shrunk)
     return EXIT_CODES["unknown" if file is None else "pass"]
 

@@ -127,9 +127,17 @@ async def tune(system: str, options: TuneOptions) -> int:
         }
         chosen, file = (None, None) if best is None else (documents[best.timing], options.out)
         print_json(
-            {"system": system, "settings": list(documents.values()), "recommended": chosen, "file": file}
+            {
+                "system": system,
+                "settings": list(documents.values()),
+                "recommended": chosen,
+                "file": file,
+                "inconclusive_attempts": [attempt.to_document() for attempt in tuner.inconclusive_attempts],
+            }
         )
     else:
+        for attempt in tuner.inconclusive_attempts:
+            say(str(attempt))
         _print(measured, options.rto, wanted)
         if best is None:
             say("None of the measured settings meets all objectives.")
