@@ -5,12 +5,14 @@ from __future__ import annotations
 import asyncio
 import logging
 import re
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.secrets import redacted_log
 from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.base.units import NS_PER_S
 from outlast._internal.drill.run.cause_rules import refusal_patterns
 from outlast._internal.drill.run.log_excerpts import folded_lines
 from outlast._internal.drill.run.stored_configuration import known_secrets
@@ -36,6 +38,7 @@ _ROUTINE: Final = re.compile(
     r"|\.history|cannot stat .*[0-9A-F]{24}|(?i:etcd)|MaxRetryError|Request failed to|failed in logger|usermap"
 )
 """Matches the errors that a sound host also logs around a failover."""
+_UNIT_STATE: Final = re.compile(r"(?P<unit>\S+)\.service is (?P<state>active|inactive|failed)")
 
 
 async def probe_hops(cluster: Cluster, since_ns: int, route: str = "") -> StuckHop | None:
@@ -72,24 +75,26 @@ def telling_error(
 ) -> str:
     """Return a sentence that quotes the most telling error that a host has logged since a monotonic time, or "".
 
-    An error that does not pass with time is preferred, and then the manager's reason for not promoting the host. Among
-    equals, the latest wins. Secrets are redacted.
+    An error that does not pass with time is preferred, then the last output of a unit that has failed, and then the
+    manager's reason for not promoting the host. Among equals, the latest wins. Secrets are redacted.
 
     Args:
         program: Whose log to read. By default, those of the manager, PostgreSQL and the user's scripts are read.
         of_election: Whether the error is to explain why the host was not promoted.
     """
     refusals = () if program else refusal_patterns(cluster)
+    lines = folded_lines(cluster, host, since_ns, now_ns())
+    last_outputs = _last_outputs_of_failed_units(lines)
 
-    def weight(line: LogExcerpt) -> tuple[bool, int, bool]:
+    def weight(line: LogExcerpt) -> tuple[bool, bool, int, bool]:
         is_lasting = _LASTING.search(line.text) and not (of_election and _DIVERGED.search(line.text))
         # The most specific reasons are listed first.
         ranks = [rank for rank, pattern in enumerate(reversed(refusals), 1) if pattern.search(line.text)]
-        return bool(is_lasting), max(ranks, default=0), bool(_SEVERE.search(line.text))
+        return bool(is_lasting), line in last_outputs, max(ranks, default=0), bool(_SEVERE.search(line.text))
 
     errors = []
     other_logs = cluster.side_logs if isinstance(cluster, HasSideLogs) else ()
-    for line in folded_lines(cluster, host, since_ns, now_ns()):
+    for line in lines:
         is_wanted = line.log.startswith(program) if program else line.log not in other_logs
         if is_wanted and any(weight(line)) and not _ROUTINE.search(line.text):
             errors.append(line)
@@ -98,3 +103,20 @@ def telling_error(
     line = max(errors, key=lambda line: (weight(line), line.last_ns))
     text = " ".join(redacted_log(line.text, known_secrets(cluster)).split())
     return f"The {line.log} log of {host} has: {text.rstrip('.')}."
+
+
+def _last_outputs_of_failed_units(lines: Sequence[LogExcerpt]) -> list[LogExcerpt]:
+    """Return the last error, or else the last line, of each unit that is left failed. systemd logs only a status."""
+    states = {}
+    outputs: dict[str, LogExcerpt] = {}
+    for line in sorted(lines, key=lambda line: line.last_ns):
+        if change := _UNIT_STATE.search(line.text):
+            states[change["unit"]] = change["state"]
+        elif _SEVERE.search(line.text) or not _is_recent_error(outputs.get(line.log), line.last_ns):
+            outputs[line.log] = line
+    failed = [unit for unit, state in states.items() if state == "failed"]
+    return [line for log, line in outputs.items() if any(log in unit for unit in failed)]
+
+
+def _is_recent_error(line: LogExcerpt | None, at_ns: int) -> bool:
+    return line is not None and at_ns - line.last_ns < NS_PER_S and bool(_SEVERE.search(line.text))

@@ -28,6 +28,7 @@ from outlast._internal.drill.run.prepare import PreparedDrill
 from outlast._internal.drill.run.request import RunRequest
 from outlast._internal.drill.run.stored_configuration import known_secrets
 from outlast._internal.lab.clusters import lookup
+from outlast._internal.lab.clusters.health import wait_until_healthy
 from outlast._internal.lab.clusters.observation import Observer
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.hooks import LeavesNodesDown
@@ -37,9 +38,9 @@ from outlast._internal.lab.interfaces.remote import CollectsLogs, require_sound_
 from outlast._internal.lab.interfaces.safety import ConfinesLoad, GuardsFaults, within_limits
 from outlast._internal.lab.interfaces.supervisor import supervise_lab_tasks
 from outlast._internal.lab.interfaces.wait import wait_for, wait_until_ready
-from outlast._internal.results.checkers.availability.rejoin import back_in_service
+from outlast._internal.results.checkers.availability.rejoin import back_in_service, last_healing_ns
 from outlast._internal.results.checkers.base import Finding
-from outlast._internal.results.checkers.overload import invalidate_if_overloaded
+from outlast._internal.results.checkers.overload import invalidate_if_overloaded, recovery_grace_s
 from outlast._internal.results.history.features import STILL_WORKS, FeatureRecord
 from outlast._internal.results.history.history import FaultRecord, LogExcerpt, excused_nodes
 from outlast._internal.results.history.store import RECORDINGS
@@ -172,7 +173,9 @@ class ClusterSubject(Subject):
         timeout_s = timeout_s or unscaled(self.prepared.drill.recovery_s)
         faults = await self._with_left_down(faults)
         rejoin_s, trouble = await recover(self.cluster, timeout_s, faults)
-        if not trouble:
+        if trouble:
+            await self._outwait_overload(faults, timeout_s)
+        else:
             await _seen_following(self.observer, faults)
             has_consumers = self.feature_watch.has_consumers  # a workload alone can stop one
             if has_consumers:
@@ -180,6 +183,19 @@ class ClusterSubject(Subject):
             if faults or has_consumers or STILL_WORKS in self.prepared.drill.checks:
                 self._features = await self.feature_watch.observe_after(self.cluster, faults)
         return rejoin_s, trouble
+
+    async def _outwait_overload(self, faults: tuple[FaultRecord, ...], timeout_s: float) -> None:
+        """Keep watching a cluster that has not recovered, so that overload cannot excuse a lasting error.
+
+        This at most doubles the wait.
+        """
+        healed_ns = last_healing_ns(faults)
+        if healed_ns is None:
+            return
+        grace_s = unscaled(recovery_grace_s(self.watch.lateness(), faults, healed_ns, now_ns()))
+        if 0 < grace_s <= timeout_s:
+            with contextlib.suppress(ClusterError):
+                await wait_until_healthy(self.cluster, grace_s, excused_nodes(faults))
 
     async def _with_left_down(self, faults: Sequence[FaultRecord]) -> tuple[FaultRecord, ...]:
         """Return the faults with ``left_down`` filled in: the targets that stay down until an operator restarts them.

@@ -238,6 +238,12 @@ def report_failure(name: str, event: str) -> None:
         supervisor.fail(name, event)
 
 
+def worker_stalls() -> tuple[Stall, ...]:
+    """Return the stalls of the current run's workers so far, including one that still lasts."""
+    supervisor = _SUPERVISOR.get()
+    return tuple(supervisor.stalls) if supervisor else ()
+
+
 def report_progress() -> None:
     """Tell the supervisor that the current task has completed a probe, whether or not the cluster answered it."""
     if progress := _PROGRESS.get():

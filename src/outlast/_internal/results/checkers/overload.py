@@ -20,13 +20,17 @@ from outlast._internal.base.documents import JSON
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.results.checkers.availability.after_healing import late_recovery
 from outlast._internal.results.checkers.availability.healing import HEALED_MEANWHILE
-from outlast._internal.results.checkers.availability.rejoin import HELD_S
+from outlast._internal.results.checkers.availability.rejoin import HELD_S, last_healing_ns
 from outlast._internal.results.checkers.availability.windows import fault_windows, outside
 from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
 from outlast._internal.results.checkers.definition import Slowed, definition_of
 from outlast._internal.results.checkers.distorted_faults import distortions, unattended_faults
 from outlast._internal.results.checkers.overload_delay import (
+    FAILOVER_WORK_S,
     OUTAGE_DELAY_S_MAX,
+    RECOVERY_WORK_S,
+    SHORTEST_TIMEOUT_SHARE,
+    WAKING_SLOWDOWN_MAX,
     Overload,
     is_starved,
     unexplained,
@@ -55,6 +59,8 @@ PAD_NS: Final = NS_PER_S
 ANSWERED_NS: Final = NS_PER_S // 4
 HUNG_NS: Final = 2 * NS_PER_S
 """The duration above which an operation counts as hung: it is waiting for the database, not for a CPU."""
+HEALTH_CHECK_S: Final = 5.0
+"""The assumed delay after which a manager takes a node for unhealthy, unless its timeouts are very short."""
 TOO_BUSY: Final = "this machine was too busy"
 
 
@@ -102,6 +108,37 @@ def outage_grace_s(
     return OUTAGE_DELAY_S_MAX + Overload(lateness, since_ns, until_ns).stalled_s()
 
 
+def recovery_grace_s(
+    lateness: Lateness, faults: tuple[FaultRecord, ...], since_ns: int, until_ns: int
+) -> float:
+    """Return how much longer to wait for a node, until no CPU pressure can explain that it has not recovered.
+
+    The result is 0 if overload does not explain the wait from ``since_ns`` to ``until_ns``.
+    """
+    overload = Overload(lateness, since_ns, until_ns, is_starved(faults, since_ns, until_ns))
+    waited_s = (until_ns - since_ns) / NS_PER_S
+    if not too_busy(lateness, faults, since_ns, until_ns) or waited_s > overload.recovery_s():
+        return 0.0
+    unsampled_s = 2 * PAD_NS / NS_PER_S
+    return RECOVERY_WORK_S * WAKING_SLOWDOWN_MAX + overload.stalled_s() + unsampled_s - waited_s
+
+
+def missed_health_check_reason(
+    lateness: Lateness, faults: tuple[FaultRecord, ...], since_ns: int, until_ns: int, model_s: float
+) -> str | None:
+    """Describe the overload in a period if it can have made a sound node miss a health check, or return None.
+
+    Args:
+        model_s: The downtime that the cluster manager's timeouts allow.
+    """
+    reason = too_busy(lateness, faults, since_ns, until_ns)
+    overload = Overload(lateness, since_ns, until_ns, is_starved(faults, since_ns, until_ns))
+    delay_s = overload.delay_s(FAILOVER_WORK_S, (until_ns - since_ns) / NS_PER_S, WAKING_SLOWDOWN_MAX)
+    if reason and delay_s >= min(HEALTH_CHECK_S, model_s * SHORTEST_TIMEOUT_SHARE):
+        return reason
+    return None
+
+
 def invalidate_if_overloaded(
     finding: Finding,
     lateness: Lateness | None,
@@ -146,6 +183,9 @@ def invalidate_if_overloaded(
     # outage look like overload.
     margin_ns = 2 * PAD_NS if finding.name == "outage" else 0
     reason = too_busy(lateness, faults, since_ns, until_ns, margin_ns)
+    if not reason and finding.margin is None and definition_of(finding.name).awaited:
+        # A quiet start of the run must not hide the load under which a node had to recover.
+        reason = too_busy(lateness, faults, last_healing_ns(faults) or since_ns, until_ns)
     ignores_pressure = not reason or is_starved(faults, since_ns, until_ns)
     if (
         not reason

@@ -43,7 +43,7 @@ there is no work for overload to slow down.
 OUTAGE_DELAY_S_MAX: Final = FAILOVER_WORK_S * (WAKING_SLOWDOWN_MAX - 1)
 
 _SPANS_MAX: Final = 200
-_SHORTEST_TIMEOUT_SHARE: Final = 0.25
+SHORTEST_TIMEOUT_SHARE: Final = 0.25
 """The shortest interruption of the primary that is assumed to be able to cause a failover.
 
 The value is a rough estimate, given as a fraction of the downtime that the cluster manager's timeouts allow.
@@ -101,6 +101,11 @@ class Overload:
         """
         slowdown = min(self.slowdown(took_s), slowdown_max)
         return max(work_s, WORK_S_MIN) * (slowdown - 1) + self.stalled_s()
+
+    def recovery_s(self) -> float:
+        """Return how long a node's recovery may take on a machine that is this slow."""
+        period_s = (self.until_ns - self.since_ns) / NS_PER_S
+        return RECOVERY_WORK_S + self.delay_s(RECOVERY_WORK_S, period_s, WAKING_SLOWDOWN_MAX)
 
 
 def is_starved(faults: Sequence[FaultRecord], start_ns: int, end_ns: int) -> bool:
@@ -172,7 +177,7 @@ def _promotions(finding: Finding, overload: Overload, history: History, model_s:
     explains a missing promotion if its delay could postpone the failover until the fault was over.
     """
     delay_s = overload.delay_s(FAILOVER_WORK_S, FAILOVER_WORK_S, WAKING_SLOWDOWN_MAX)
-    shortest_s = model_s * _SHORTEST_TIMEOUT_SHARE
+    shortest_s = model_s * SHORTEST_TIMEOUT_SHARE
     lengths_s = [
         ((fault.healing_ns or fault.end_ns or history.end_ns) - fault.started_ns) / NS_PER_S
         for fault in history.faults
@@ -255,7 +260,7 @@ def _never_back(overload: Overload, history: History) -> str:
     starved = is_starved(history.faults, since_ns, overload.until_ns)
     waiting = replace(overload, since_ns=since_ns, starved=starved)
     waited_s = (waiting.until_ns - waiting.since_ns) / NS_PER_S
-    needed_s = RECOVERY_WORK_S + waiting.delay_s(RECOVERY_WORK_S, waited_s, WAKING_SLOWDOWN_MAX)
+    needed_s = waiting.recovery_s()
     return (
         f"even on this machine, recovery should take at most {needed_s:.0f} s" if waited_s > needed_s else ""
     )

@@ -10,7 +10,8 @@ from outlast._internal.base.clock import now_ns
 from outlast._internal.base.config.tour import WriteCarrier
 from outlast._internal.base.wording import joined
 from outlast._internal.drill.run.injections import OpenInjection
-from outlast._internal.drill.run.tour.proofs import StepEndedError, StepProofs
+from outlast._internal.drill.run.tour.endings import StepEndedError
+from outlast._internal.drill.run.tour.proofs import StepProofs
 from outlast._internal.lab.interfaces.base import Killable
 from outlast._internal.lab.interfaces.registry import is_external
 from outlast._internal.lab.interfaces.tour import StartsServices
@@ -51,12 +52,13 @@ async def restart_lone_proxies(proofs: StepProofs) -> None:
         if carrier.is_local or len(carrier.hosts) != 1 or is_external(spec):
             continue
         (host,), since_ns = carrier.hosts, now_ns()
+        proofs.begin(host, serves(carrier.program))
         if host in members:
             stop = await faults.start("service_stop", [host], process=carrier.program)
         else:
             stop = await faults.start("host_shutdown", [host])
         await faults.heal(stop)
-        if await proofs.downtime_s(now_ns()) is None:
+        if await proofs.waits.downtime_s(now_ns()) is None:
             reason = f"the clients could not write after {carrier.program} on {host} was restarted"
             await proofs.blame_path(host, serves(carrier.program), reason, primary)
             raise StepEndedError("the clients cannot write")
@@ -76,9 +78,10 @@ class _Instances:
         for host in self._carrier.hosts:
             others = [other for other in self._carrier.hosts if other != host]
             stopped, running = ([host], others) if proofs.step.is_cautious else (others, [host])
+            proofs.begin(stopped[0], hands_over(program))
             since_ns = now_ns()
             await self._stop(stopped, program)
-            downtime_s = await proofs.downtime_s(since_ns)
+            downtime_s = await proofs.waits.downtime_s(since_ns)
             if downtime_s is None:
                 await self._fail_to_serve(running[0], f"{program} stopped on {joined(stopped)}")
             else:
@@ -125,6 +128,7 @@ class _Instances:
         self._give_up_on_others()
 
     async def _first_holder(self) -> str:
+        self._proofs.begin(self._carrier.hosts[0], serves(self._carrier.mover))
         holders = await self._settled_holders()
         for host in holders[1:]:
             reason = f"{holders[0]} and {host} both hold {self._carrier.address}"
@@ -140,8 +144,12 @@ class _Instances:
         # The mover stops too, so that its host cannot take the address back when the next proxy stops.
         for program in dict.fromkeys((carrier.program, carrier.mover)):
             since_ns = now_ns()
+            proofs.begin(holder, hands_over(program))
             await self._stop([holder], program)
-            downtime_s = await proofs.downtime_s(since_ns)
+            downtime_s = await proofs.waits.downtime_s(since_ns)
+            if downtime_s is not None and holder in await self._holders():
+                # A slow client may only now have reported a commit from before the stop.
+                downtime_s = await proofs.waits.downtime_s(since_ns)
             holders = await self._settled_holders(is_awaited=downtime_s is not None)
             if holder in holders:
                 await self._note_kept_address(holder, program, has_clients=downtime_s is not None)
@@ -189,12 +197,13 @@ class _Instances:
     async def elect(self, host: str) -> bool:
         """Restart all other instances, so that the host leads them. Return whether it got the address."""
         proofs, since_ns = self._proofs, now_ns()
+        proofs.begin(host, serves(self._carrier.mover))
         others, holders = [other for other in self._carrier.hosts if other != host], await self._holders()
         await self._stop(sorted(others, key=lambda other: other in holders), self._carrier.mover)
         stop = self._stops[0]
         await asyncio.sleep(_ELECTION_S)
         await self._heal()
-        has_clients = await proofs.downtime_s(now_ns()) is not None
+        has_clients = await proofs.waits.downtime_s(now_ns()) is not None
         proofs.faults.note_pause(stop, since_ns, now_ns())  # without a majority, nothing serves by design
         holders = await self._settled_holders(is_awaited=has_clients)
         await self._judge(next(iter(holders), host), holders, now_ns(), has_clients=has_clients)
@@ -225,11 +234,11 @@ class _Instances:
     async def _settled_holders(self, *, is_awaited: bool = True) -> list[str]:
         holders: list[str] = []
 
-        async def unsettled() -> str:
+        async def is_settled() -> bool:
             holders[:] = await self._holders()
-            return "" if len(holders) == 1 else "the address is moving"
+            return len(holders) == 1
 
-        await self._proofs.wait(unsettled, self._proofs.limit_s if is_awaited else 0)
+        await self._proofs.waits.until(is_settled, self._proofs.limit_s if is_awaited else 0)
         return holders
 
     async def _runs(self, host: str, program: str) -> bool:

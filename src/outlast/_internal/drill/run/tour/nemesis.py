@@ -7,14 +7,15 @@ from collections.abc import Callable
 from typing import Final
 
 from outlast._internal.base.clock import seconds_until
-from outlast._internal.base.errors import ClusterError, HostError
+from outlast._internal.base.errors import ClusterError, HostError, OutlastError
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.drill.faults.base import Fault
 from outlast._internal.drill.run.cluster_subject import ClusterSubject
+from outlast._internal.drill.run.tour.endings import StepEndedError, StepHinderedError, StepOverloadedError
 from outlast._internal.drill.run.tour.faults import TourFaults
 from outlast._internal.drill.run.tour.handover import prove_handovers
 from outlast._internal.drill.run.tour.loss import hold_fault, prove_loss
-from outlast._internal.drill.run.tour.proofs import StepEndedError, StepProofs
+from outlast._internal.drill.run.tour.proofs import StepProofs
 from outlast._internal.drill.run.tour.takeover import make_primary, prove_takeover
 from outlast._internal.results.checkers.availability.duties import duties_finding
 from outlast._internal.results.checkers.base import Finding
@@ -34,27 +35,56 @@ class TourNemesis(TourFaults):
         super().__init__(subject, injector)
         self.proofs = StepProofs(subject, self)
         self._features = subject.feature_watch
-        self._obstacle = ""
+        self._obstacle: str | None = None
 
     async def run(self) -> None:
         try:
             async with self._features.touring(self._cluster):
-                await self._take_step()
-        except (StepEndedError, ClusterError, HostError) as error:
-            self._obstacle = error.message
-            self._say(f"the step ends here: {error.message}")
+                await self._take_step_or_fail()
+        except StepOverloadedError as error:
+            self.proofs.excuse(self.proofs.under_test, error)
+            self._note_end(error)
+        except (StepEndedError, StepHinderedError, ClusterError, HostError) as error:
+            self._note_end(error)
         finally:
             await asyncio.shield(self.heal_all())
+
+    def _note_end(self, error: OutlastError) -> None:
+        self._obstacle = error.message
+        self._say(f"the step ends here: {error.message}")
+
+    async def _take_step_or_fail(self) -> None:
+        """Take the step. If the cluster ends it early, fail the duty under test."""
+        try:
+            await self._take_step()
+        except (StepEndedError, ClusterError) as error:
+            tested = self.proofs.under_test
+            if tested and await self._is_new_failure(error):
+                reason = f'the test of "{tested.duty}" on {tested.host} could not go on: {error.message}'
+                self.proofs.fail(tested.host, tested.duty, reason)
+            raise
+
+    async def _is_new_failure(self, error: StepEndedError | ClusterError) -> bool:
+        """Return whether an early end is the cluster's reaction to a fault, and no failed duty accounts for it."""
+        proofs = self.proofs
+        if not self.records or proofs.has_culprit:
+            return False
+        if isinstance(error, StepEndedError):
+            return True
+        # One of Outlast's own requests has failed. That shows a limit of Outlast if the clients can still write.
+        since_ns = max(fault.healed_ns or fault.started_ns for fault in self.records)
+        timeout_s = max(proofs.limit_s, self._cluster.model.outage_s)
+        return await proofs.waits.downtime_s(since_ns, timeout_s) is None
 
     async def _take_step(self) -> None:
         proofs, step = self.proofs, self.proofs.step
         # A probe that fails before any fault shows a limit of Outlast, and must not count against the cluster later.
         if trouble := await proofs.health_trouble():
-            raise StepEndedError(trouble)
+            raise StepHinderedError(trouble)
         await asyncio.sleep(seconds_until(self.start_ns + int(self.planned.at_s * NS_PER_S)))
         if step.primary:
             await make_primary(proofs, step.primary)
         await _STEPS[step.kind](proofs)
 
     def finding(self) -> Finding:
-        return duties_finding(self.proofs.duties, self._obstacle)
+        return duties_finding(self.proofs.duties, self._obstacle, self.proofs.overload)

@@ -8,7 +8,8 @@ from typing import Final
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.errors import ClusterError
 from outlast._internal.drill.run.injections import OpenInjection
-from outlast._internal.drill.run.tour.proofs import StepEndedError, StepProofs
+from outlast._internal.drill.run.tour.endings import StepEndedError
+from outlast._internal.drill.run.tour.proofs import StepProofs
 from outlast._internal.lab.interfaces.base import OperatedByHand
 from outlast._internal.lab.interfaces.hooks import LeavesNodesDown
 from outlast._internal.results.history.coverage import REJOINS, HostDuty
@@ -27,6 +28,7 @@ async def prove_return(
     """
     hosts = fault.injection.targets
     has_diverged = own_marker is not None and not await proofs.markers.is_on(primary, own_marker)
+    proofs.begin(hosts[0], REJOINS)
     await proofs.faults.heal(fault)
     if await _is_left_to_operator(proofs, hosts):
         return
@@ -36,7 +38,7 @@ async def prove_return(
         proofs.detached = ()
     proofs.moved_ns = now_ns()
     # If another duty has failed, these hosts are not to blame for the cluster's health.
-    trouble = "" if proofs.has_timed_out else await proofs.health_trouble()
+    trouble = None if proofs.has_timed_out else await proofs.health_trouble()
     for duty in filter(None, rejoined):
         if trouble:
             reason = f"the cluster was not healthy after {duty.host} came back: {trouble}"
@@ -70,16 +72,20 @@ async def _rejoin(proofs: StepProofs, host: str, primary: str, *, has_diverged: 
     cluster, since_ns = proofs.cluster, now_ns()
     if host not in proofs.nodes:
         return HostDuty(host, REJOINS, "proved", f"{host} started its programs when it booted")
-    label, trouble = BY_OPERATOR if isinstance(cluster, OperatedByHand) else "", ""
+    proofs.begin(host, REJOINS)
+    label = BY_OPERATOR if isinstance(cluster, OperatedByHand) else ""
+    trouble = None
     if isinstance(cluster, LeavesNodesDown) and await cluster.awaits_operator(host):
-        label, trouble = BY_OPERATOR, await _rebuild(proofs, host, primary)
+        label = BY_OPERATOR
+        trouble = await _rebuild(proofs, host, primary)
     if not trouble:
         marker = await proofs.markers.write(primary)
-        trouble = await proofs.wait(
+        trouble = await proofs.waits.recovery_trouble(
             lambda: proofs.replay_trouble(host, marker), proofs.recovery_s, needs_all_hosts=True
         )
     how = "after it had diverged" if has_diverged else "after it was away"
     if trouble:
+        await proofs.rule_out_failover_by_overload(primary, since_ns)
         await proofs.fail_with_log(
             host, REJOINS, f"{host} did not rejoin {primary} {how}: {trouble}", since_ns, f"under {primary}"
         )
@@ -98,11 +104,11 @@ async def _rejoin(proofs: StepProofs, host: str, primary: str, *, has_diverged: 
     return HostDuty(host, REJOINS, "proved", reason, label)
 
 
-async def _rebuild(proofs: StepProofs, node: str, primary: str) -> str:
-    """Do the operator's job, and return why that failed, or ""."""
+async def _rebuild(proofs: StepProofs, node: str, primary: str) -> str | None:
+    """Do the operator's job, and return why that failed, or None."""
     assert proofs.runbook is not None
     try:
         await proofs.runbook.rebuild(node, primary)
     except ClusterError as error:
         return error.message
-    return ""
+    return None

@@ -9,7 +9,9 @@ from typing import Final
 
 from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.drill.run.injections import OpenInjection
-from outlast._internal.drill.run.tour.proofs import StepEndedError, StepProofs
+from outlast._internal.drill.run.tour.endings import StepEndedError, StepHinderedError
+from outlast._internal.drill.run.tour.proofs import StepProofs
+from outlast._internal.results.history.coverage import TAKES_OVER
 
 _ARRIVAL_S: Final = 3.0
 _DETACH_S: Final = 0.5
@@ -40,14 +42,16 @@ async def settle(proofs: StepProofs) -> None:
     if not proofs.moved_ns:
         return
 
-    async def unprotected() -> str:
+    async def is_protected() -> bool:
         if proofs.cluster.spec.sync == "off" or await _awaited(proofs) or await _is_sync_hidden(proofs):
-            return ""
+            return True
         proofs.moved_ns = now_ns()
-        return "no standby is synchronous"
+        return False
 
-    if trouble := await proofs.health_trouble() or await proofs.wait(unprotected, proofs.recovery_s):
+    if trouble := await proofs.health_trouble():
         raise StepEndedError(trouble)
+    if not await proofs.waits.until(is_protected, proofs.recovery_s):
+        raise StepEndedError("no standby is synchronous")
     await asyncio.sleep(max(0.0, proofs.step.settle_s - seconds_between(proofs.moved_ns, now_ns())))
     proofs.moved_ns = 0
 
@@ -57,23 +61,25 @@ async def make_synchronous(proofs: StepProofs, primary: str, node: str) -> bool:
     others = [other for other in proofs.nodes if other not in (primary, node)]
     if others and node not in await _awaited(proofs):
         if await _is_sync_hidden(proofs):
-            raise StepEndedError(
+            raise StepHinderedError(
                 "Outlast cannot see which standby is synchronous; grant pg_monitor to its login"
             )
         began_ns = now_ns()
         async with proofs.faults.replication_cut(primary, others) as cut:
             marker = await proofs.markers.write(primary)
 
-            async def passed_over() -> str:
+            async def is_synchronous() -> bool:
                 if not await proofs.markers.is_on(node, marker):
-                    return "it replicates through another standby"
+                    return False  # it replicates through another standby
                 if node in await _awaited(proofs):
-                    return ""
+                    return True
                 await proofs.markers.disconnect_lagging(primary, marker)
-                return "it is not synchronous"
+                return False
 
             timeout_s = proofs.step.settle_s * (1 + len(others))
-            await proofs.wait(passed_over, timeout_s + (_SENDER_TIMEOUT_S if proofs.step.is_cautious else 0))
+            if proofs.step.is_cautious:
+                timeout_s += _SENDER_TIMEOUT_S
+            await proofs.waits.until(is_synchronous, timeout_s)
         proofs.faults.note_pause(cut, began_ns, now_ns())
         proofs.moved_ns = now_ns()
         await settle(proofs)
@@ -91,7 +97,7 @@ async def lose_primary(proofs: StepProofs, primary: str, successor: str) -> Lost
             await preparations.enter_async_context(markers.clients_paused(primary))
             for node in (successor, *others):
                 if not await _receives_write(proofs, primary, node):
-                    raise StepEndedError(f"{node} does not keep up with {primary}")
+                    raise StepHinderedError(f"{node} does not keep up with {primary}")
         if lags:
             await preparations.enter_async_context(faults.replication_cut(primary, others))
             is_decided = await _receives_write(proofs, primary, successor)
@@ -113,12 +119,13 @@ async def lose_primary(proofs: StepProofs, primary: str, successor: str) -> Lost
 async def _prepare_election(proofs: StepProofs, primary: str, successor: str, others: list[str]) -> bool:
     """Hold the other standbys back as far as that takes time, and return whether they must also lag."""
     await settle(proofs)
+    proofs.begin(successor, TAKES_OVER)
     lags = proofs.step.steering != "none"
     if proofs.step.steering == "synchronous":
         lags = await make_synchronous(proofs, primary, successor)
     elif proofs.step.steering == "detach":
         lags = proofs.runbook is not None
-    if await proofs.downtime_s(now_ns()) is None:
+    if await proofs.waits.downtime_s(now_ns()) is None:
         raise StepEndedError("the clients cannot write")
     return lags and bool(others) and (proofs.step.diverges or not proofs.step.is_cautious)
 
@@ -139,11 +146,7 @@ async def _detach_rivals(proofs: StepProofs, primary: str, successor: str) -> No
 
 async def _receives_write(proofs: StepProofs, primary: str, node: str) -> bool:
     marker = await proofs.markers.write(primary)
-
-    async def lacking() -> str:
-        return "" if await proofs.markers.is_on(node, marker) else "it lacks the marker"
-
-    return not await proofs.wait(lacking, _ARRIVAL_S)
+    return await proofs.waits.until(lambda: proofs.markers.is_on(node, marker), _ARRIVAL_S)
 
 
 async def _is_sync_hidden(proofs: StepProofs) -> bool:

@@ -15,11 +15,12 @@ from outlast._internal.results.history.history import History
 _TICK_NS: Final = NS_PER_S // 10
 
 
-def duties_finding(seen: Sequence[HostDuty], obstacle: str) -> Finding:
+def duties_finding(seen: Sequence[HostDuty], obstacle: str | None, overload: str | None = None) -> Finding:
     """Return a finding whose one piece of evidence lists the duties.
 
     Args:
-        obstacle: Why the step ended early, or "".
+        obstacle: Why the step ended early, if it did.
+        overload: What overload has excused, if anything. It never outweighs a duty that failed.
     """
     duties = combined(seen)
     proved = sum(duty.state == "proved" for duty in duties)
@@ -27,6 +28,8 @@ def duties_finding(seen: Sequence[HostDuty], obstacle: str) -> Finding:
     evidence = (Evidence(summary, (), {DUTIES: [asdict(duty) for duty in duties]}),)
     if failed := [duty.reason for duty in duties if duty.state == "failed"]:
         return Finding(DUTIES, Verdict.FAIL, "; ".join(failed), evidence=evidence)
+    if overload:
+        return Finding(DUTIES, Verdict.INVALID, overload, evidence=evidence, obstacle="overload")
     if obstacle:
         return Finding(DUTIES, Verdict.UNKNOWN, f"the step ended early: {obstacle}", evidence=evidence)
     return Finding(DUTIES, Verdict.PASS, summary, evidence=evidence)
