@@ -10,6 +10,8 @@ from dataclasses import replace
 from types import SimpleNamespace
 from unittest.mock import patch
 
+from histories import Story
+
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.config.tour import TourStep, WriteCarrier
 from outlast._internal.base.errors import ClusterError
@@ -351,7 +353,9 @@ async def run_step(cluster, kind, *, fault="host_power_off", on="", heal=5, para
         cluster=cluster,
         watch=cluster,
         note_stuck_hop=cluster.note_stuck_hop,
-        load=SimpleNamespace(last_acks=cluster.last_acks, slack_ns=lambda _: 0),
+        load=SimpleNamespace(
+            last_acks=cluster.last_acks, slack_ns=lambda _: 0, recent_history=Story([]).history
+        ),
         feature_watch=SimpleNamespace(touring=contextlib.nullcontext, duties=cluster.feature_duties),
         prepared=SimpleNamespace(drill=drill, plan=[planned], checkers=()),
         request=SimpleNamespace(seed=1, say=progress.append),

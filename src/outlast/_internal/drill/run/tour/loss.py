@@ -85,8 +85,8 @@ async def hold_fault(proofs: StepProofs) -> None:
         # Any VRRP backup that is cut off takes the address, and keeps the clients that still reach it. That is no
         # effect of what sets this host apart, and the listed failure does not have it.
         await asyncio.sleep(proofs.step.settle_s)
-    else:
-        await proofs.waits.downtime_s(since_ns)
+    elif await proofs.waits.downtime_s(since_ns) is not None:
+        await proofs.waits.until_steady()
     await proofs.faults.heal(fault)
     await proofs.waits.downtime_s(since_ns)
     await asyncio.sleep(proofs.step.settle_s)

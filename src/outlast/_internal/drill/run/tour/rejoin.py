@@ -28,6 +28,8 @@ async def prove_return(
     """
     hosts = fault.injection.targets
     has_diverged = own_marker is not None and not await proofs.markers.is_on(primary, own_marker)
+    if has_clients:
+        await proofs.waits.until_steady()
     proofs.begin(hosts[0], REJOINS)
     await proofs.faults.heal(fault)
     if await _is_left_to_operator(proofs, hosts):

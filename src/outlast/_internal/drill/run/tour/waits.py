@@ -104,6 +104,10 @@ class StepWaits:
             return trouble
         raise StepOverloadedError(f"{TOO_BUSY}, and recovery took more than {timeout_s:g} s: {trouble}")
 
+    async def until_steady(self) -> None:
+        """Keep the faults until the clients' recovery has lasted. The check of the downtime judges any relapse."""
+        await self._clients.wait_until_steady(self._faults.records)
+
     async def downtime_s(self, since_ns: int, timeout_s: float | None = None) -> float | None:
         """Wait until the clients commit again. Return the seconds since ``since_ns``, or None at the timeout.
 
