@@ -1,5 +1,7 @@
 """The downtime of a web service. The fault begins at 5 s, the cluster is back at 10 s, and the limit is 8 s."""
 
+from dataclasses import replace
+
 import pytest
 
 from outlast._internal.results.checkers.programs.http_downtime import ServiceOutage
@@ -9,8 +11,10 @@ from outlast._internal.results.history.op import ABANDONED, Outcome
 from outlast._internal.results.history.programs import ProgramRecord
 from outlast._internal.results.history.reading import read_recent
 from outlast._internal.results.history.recorder import Recorder
+from outlast._internal.results.history.steady_state import SteadyState
 
 ERRORS = {"e": "HTTP 500", "t": "timeout", "a": ABANDONED}
+TOOK_NS = {"t": 5 * 10**9, "s": 2 * 10**9}
 BEFORE, DOWN = "." * 50, "e" * 50
 SOUND = BEFORE + DOWN + "." * 200
 
@@ -22,7 +26,10 @@ def ns(seconds):
 @pytest.fixture
 def history_of(tmp_path):
     def make(*stories, reported=""):
-        """A story for each URL, with one letter a request and ten a second. A dot is a success, and w still waits."""
+        """A story for each URL, with one letter a request and ten a second.
+
+        A dot is a success, s is a slow one, and w still waits.
+        """
         with Recorder(tmp_path / "ops", clients=1000) as recorder:
             function = recorder.function("command")
             for key, story in [*enumerate(stories), (None, reported)]:
@@ -31,9 +38,9 @@ def history_of(tmp_path):
                     recorder.invoke(number, function, number, at_ns, key)
                     if letter != "w":
                         tag = recorder.tag(
-                            Outcome.OK if letter == "." else Outcome.INFO, error=ERRORS.get(letter, "")
+                            Outcome.OK if letter in ".s" else Outcome.INFO, error=ERRORS.get(letter, "")
                         )
-                        recorder.complete(number, tag, 0, at_ns + (5 * 10**9 if letter == "t" else 10**6))
+                        recorder.complete(number, tag, 0, at_ns + TOOK_NS.get(letter, 10**6))
             ops = read_recent([tmp_path / "ops"], 0)
         end_s = max(map(len, stories)) / 10
         record = ProgramRecord(
@@ -92,3 +99,21 @@ def test_the_availability_counts_every_request(history_of):
 def test_the_run_waits_for_steady_successes(history_of, after, seconds):
     ops = history_of(BEFORE + DOWN + after).ops
     assert last_steady_ns(ops, "command", 0) == pytest.approx(ns(seconds), abs=10**7)
+
+
+@pytest.mark.parametrize(
+    ("after", "cpu_wait_share", "verdict"),
+    [
+        ("ssst", 0.8, "invalid"),
+        ("ssst", 0.2, "fail"),
+        ("...t", 0.8, "fail"),
+        ("tttt", 0.8, "fail"),
+        ("sset", 0.8, "fail"),
+    ],
+    ids=["starved", "slow by itself", "one worker hangs", "all hang", "errors too"],
+)
+def test_waits_for_a_cpu_excuse_only_timeouts_among_slow_answers(history_of, after, cpu_wait_share, verdict):
+    history = history_of(BEFORE + DOWN + after * 50)
+    state = SteadyState(ns(0), cpu_waits=(cpu_wait_share,) * 30)
+    history = replace(history, programs=(replace(history.programs[0], steady_state=state),))
+    assert checked(history).verdict == verdict

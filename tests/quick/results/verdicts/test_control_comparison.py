@@ -20,15 +20,23 @@ def faulted(before, after=None):
     return np.where(AGE < FAULT, before, np.where(AGE < RESUMED, 0, before if after is None else after))
 
 
-def result(own, control):
+def result(own, control, waits=0, control_waits=0):
     lasting = LastingDeviations(DUE)
     for end in range(RESUMED + WINDOW, len(AGE)):
         runs = [
-            MeasuredSeconds(0, end, {key: values[:end] * 1.0 for key, values in run.items()})
-            for run in (own, control)
+            MeasuredSeconds(
+                0,
+                end,
+                {key: values[:end] * 1.0 for key, values in run.items()},
+                tuple((share + 0 * AGE)[:end]),
+            )
+            for run, share in ((own, waits), (control, control_waits))
         ]
         ages = RunAges(FAULT, RESUMED, end, WINDOW)
-        results = lasting.results(PeriodComparison(*runs, ages).deviations, ages)
+        deviations = PeriodComparison(*runs, ages).deviations
+        results = lasting.results(deviations, ages)
+        if results and all(deviations[measure].is_starved for measure in results):
+            return "starved"
         if results is not None:
             return min(results.values(), default="same")
     pytest.fail("the observation does not end")
@@ -150,3 +158,45 @@ def test_half_of_a_random_load_is_seldom_missed():
     rng = np.random.default_rng(1)
     runs = [(faulted(rng.poisson(5, 200), rng.poisson(2.5, 200)), rng.poisson(5, 200)) for _ in range(20)]
     assert [result({WRITES: own}, {WRITES: control}) for own, control in runs].count("different") >= 18
+
+
+@pytest.mark.parametrize(
+    ("after", "waits", "control_waits", "expected"),
+    [
+        pytest.param(6, 0.4, 0.05, "starved", id="as much slower as it waited"),
+        pytest.param(3, 0.4, 0.05, "different", id="far slower than it waited"),
+        pytest.param(7.5, 0.3, 0.3, "different", id="the control waited as much"),
+        pytest.param(5, 0.9, 0.9, "starved", id="both mostly waited"),
+        pytest.param(0, 1, 0, "different", id="stopped"),
+        pytest.param(20, 0.05, 0.5, "starved", id="the control was starved"),
+        pytest.param(20, 0.8, 0.05, "different", id="started twice"),
+        pytest.param(np.where(AGE < 70, 4, 10), 0.6 * (AGE < 70), 0, "same", id="recovers with the machine"),
+        pytest.param(4, 0.6 * (AGE < 70), 0, "different", id="stays slow after the machine recovers"),
+    ],
+)
+def test_waits_for_a_cpu_excuse_only_as_much_of_a_rate_as_they_took(after, waits, control_waits, expected):
+    assert result({WRITES: faulted(STEADY, after)}, {WRITES: STEADY}, waits, control_waits) == expected
+
+
+@pytest.mark.parametrize(
+    ("kind", "name", "expected"),
+    [
+        (Kind.ROWS, "jobs", "starved"),
+        (Kind.SESSIONS, "", "starved"),
+        (Kind.OUTPUT, "connection timeout expired", "starved"),
+        (Kind.OUTPUT, "connection is closed", "different"),
+        (Kind.ERRORS, "deadlock detected", "starved"),
+        (Kind.ERRORS, "prepared statement does not exist", "different"),
+        (Kind.BAD_RESPONSES, "GET / without timeout", "different"),
+        (Kind.OLDEST_TRANSACTION, "", "different"),
+    ],
+)
+def test_waits_for_a_cpu_excuse_backlogs_and_timeouts_but_nothing_wrong(kind, name, expected):
+    assert result({(kind, name): np.maximum(0, AGE - RESUMED)}, {}, waits=0.9) == expected
+
+
+@pytest.mark.parametrize(("reads", "expected"), [(10, "starved"), (2, "different")])
+def test_a_starved_pool_may_move_its_queries_to_short_connections(reads, expected):
+    after = {(Kind.QUERIES, "a"): 2, (Kind.BUSY_SESSIONS, "a"): 2, (Kind.READS, "feeds"): reads}
+    own = {measure: faulted(STEADY, rate) for measure, rate in after.items()}
+    assert result(own, dict.fromkeys(own, STEADY), waits=0.4) == expected

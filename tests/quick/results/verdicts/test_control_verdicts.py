@@ -1,14 +1,20 @@
 """The comparison with a control run, and a program's own errors, decide its verdict and its cause."""
 
+from dataclasses import replace
+
 import pytest
 from histories import s
 from program_runs import QUICK, during, program
 
 from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.checkers.overload import invalidate_if_overloaded
 from outlast._internal.results.checkers.programs.http_downtime import ServiceOutage
+from outlast._internal.results.checkers.programs.losses import SqlChecks
 from outlast._internal.results.checkers.programs.steady_state import Rhythm, beside_control
 from outlast._internal.results.history.comparison import ComparedMeasure, ControlComparison, MeasureKind
+from outlast._internal.results.history.lateness import Lateness
 from outlast._internal.results.history.op import NEVER
+from outlast._internal.results.history.programs import Invariant
 from outlast._internal.results.history.steady_state import ErrorSeries, SocketWait, SteadyState
 
 WRITABLE = tuple(map(s, during((0, 5), (10, 30), every=1)))
@@ -63,3 +69,30 @@ def test_a_timeout_is_advised_only_if_it_cannot_have_fired(driver, rule, setting
 def test_a_job_that_ran_after_30_s_may_pause_as_in_the_control(control_s, slack_s):
     rhythm = beside_control(Rhythm(30 * NS_PER_S, 30 * NS_PER_S, True), control_s * NS_PER_S)
     assert (rhythm and rhythm.slack_ns / NS_PER_S) == slack_s
+
+
+@pytest.mark.parametrize(
+    ("orders", "other", "verdict"),
+    [
+        (QUICK, "same", "invalid"),
+        (QUICK, "doubtful", "unknown"),
+        (QUICK, "different", "fail"),
+        (during((0, 5)), "same", "fail"),
+    ],
+    ids=["alone", "beside a doubt", "beside a difference", "never resumed"],
+)
+def test_a_starved_measure_excuses_only_itself(orders, other, verdict):
+    starved = ComparedMeasure(MeasureKind.WRITES, "update jobs", 5, 9, 10, "doubtful", is_starved=True)
+    comparison = ControlComparison((starved, *ending(other).measures), s(29), True, cpu_wait_share=0.6)
+    finding = checked(orders, comparison=comparison)
+    assert finding.verdict == verdict
+    assert (finding.obstacle == "overload") == ("for a CPU 60%" in finding.summary) == (verdict == "invalid")
+
+
+def test_a_broken_invariant_fails_however_starved_the_program_was():
+    state = SteadyState(s(0), cpu_waits=(1.0,) * 30)
+    history = program(QUICK, steady_state=state, invariants=(Invariant("the ledger balances", False),))
+    history = replace(history, lateness=Lateness(((s(0), 0.0, 0.0), (s(30), 30.0, 0.0))))
+    finding = SqlChecks("command").check(history, NEVER)
+    weighed = invalidate_if_overloaded(finding, history.lateness, history.faults, history.start_ns, history)
+    assert weighed.verdict == "fail"

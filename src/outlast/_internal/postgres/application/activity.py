@@ -173,7 +173,12 @@ class ActivityWatch:
             tuple(sorted(self._drivers)),
             tuple(self._new_errors(fault_ns, rhythms)),
             tuple(host for host in hosts if _PROXIES.intersection(process_names(self._cluster, host))),
+            self.cpu_waits(),
         )
+
+    def cpu_waits(self) -> tuple[float, ...]:
+        """Return the share of each second since ``since_ns`` that the program lost by waiting for a CPU."""
+        return self._trace.cpu_waits.shares(self.since_ns, now_ns()) if self.since_ns else ()
 
     def _rhythms(self, fault_ns: int, from_ns: int = 0) -> list[tuple[ProgramPart, Rhythm]]:
         parts = self._parts(fault_ns, from_ns)
@@ -249,6 +254,7 @@ class ActivityWatch:
         self._connected.update(connection["executable"] for connection in sample["connections"])
         self._notified.append((at_ns, sum(connection["is_notified"] for connection in sample["connections"])))
         self._work.add(sample)
+        self._trace.cpu_waits.add("", at_ns, sample["cpu_wait_ns"])
         self._trace.set_levels(MeasureKind.PROCESSES, at_ns, sample["executables"])
         self._trace.set_levels(MeasureKind.SESSIONS, at_ns, {"": len(sample["connections"])})
         self._trace.count(MeasureKind.NOTIFICATIONS, "", *self._notified[-1])

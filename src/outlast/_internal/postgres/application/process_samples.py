@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Final, NamedTuple, TypedDict
 
 from outlast._internal.base.clock import deadline_ns, now_ns
+from outlast._internal.postgres.application.cpu_waits import ThreadWaits, read_schedstats
 from outlast._internal.postgres.application.drivers import drivers_of
 from outlast._internal.postgres.application.process_names import ProcessNames
 from outlast._internal.postgres.application.sockets import ClientSocket, tcp_connections
@@ -61,6 +62,7 @@ class ProcessSample(TypedDict):
         drivers: The database drivers that this sample detected. Each process is checked once, when it is first
             seen with a connection.
         error: Why the connections could not be listed, or "".
+        cpu_wait_ns: The most that one thread has waited for a CPU since the previous sample.
     """
 
     at_ns: int
@@ -68,6 +70,7 @@ class ProcessSample(TypedDict):
     connections: list[SampledConnection]
     drivers: list[str]
     error: str
+    cpu_wait_ns: int
 
 
 class _ProgramProcess(NamedTuple):
@@ -133,6 +136,7 @@ class _ProcessSampler:
         self._examined: set[int] = set()
         self._drivers: set[str] = set()
         self._names = ProcessNames()
+        self._threads = ThreadWaits()
 
     def sample(self, labels: Mapping[int, str]) -> ProcessSample:
         at_ns, processes, error = now_ns(), dict(_processes(labels)), ""
@@ -155,6 +159,7 @@ class _ProcessSampler:
             connections=[connection for connection in connections if connection["process"]],
             drivers=sorted(self._drivers),
             error=error,
+            cpu_wait_ns=self._threads.longest_wait_ns(read_schedstats(processes)),
         )
 
     def _find_owners(self, processes: Mapping[int, _ProgramProcess]) -> None:

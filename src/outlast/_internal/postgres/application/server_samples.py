@@ -1,4 +1,4 @@
-"""Queries the PostgreSQL servers for the LISTEN sessions, advisory locks and table use of the user's program."""
+"""Queries the servers for the LISTEN sessions, advisory locks, table use and CPU waits of the user's program."""
 
 from __future__ import annotations
 
@@ -17,6 +17,7 @@ from outlast._internal.base.errors import HostError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.lab.interfaces.base import Cluster, HasServers
 from outlast._internal.postgres.application.control.trace import ActivityTrace
+from outlast._internal.postgres.application.cpu_waits import ThreadWaits
 from outlast._internal.postgres.application.tables import PROGRAM_TABLES
 from outlast._internal.postgres.servers.views import WRITTEN_TIMELINE, Connection, fetch_within
 from outlast._internal.results.history.comparison import MeasureKind
@@ -42,6 +43,10 @@ _TABLES: Final = f"""
 SELECT coalesce(pg_partition_root(relid), relid)::regclass::text,
        sum(seq_scan + coalesce(idx_scan, 0))::int8, sum(n_tup_ins)::int8, sum(n_tup_upd)::int8, sum(n_tup_del)::int8
 FROM {PROGRAM_TABLES} GROUP BY 1
+"""
+_SCHEDSTATS: Final = """
+SELECT pid::text, pg_read_file('/proc/' || pid || '/schedstat', 0, 100, true) FROM pg_stat_get_activity(NULL)
+WHERE backend_type IN ('client backend', 'walsender', 'walreceiver') AND application_name <> 'outlast'
 """
 
 
@@ -76,6 +81,7 @@ class _ServerState:
     queries: dict[str, str] = field(default_factory=dict)
     listeners: dict[str, list[str]] = field(default_factory=dict)
     locks: set[str] = field(default_factory=set)
+    backends: ThreadWaits = field(default_factory=ThreadWaits)
 
 
 class ServerSampler:
@@ -108,12 +114,12 @@ class ServerSampler:
                     node, database=database, timeout_s=scaled(_TIMEOUT_S)
                 )
                 try:
-                    await self._sample_on(connection)
+                    await self._sample_on(node, connection)
                 finally:
                     await connection.close()
             await asyncio.sleep(INTERVAL_S)
 
-    async def _sample_on(self, connection: Connection) -> None:
+    async def _sample_on(self, node: str, connection: Connection) -> None:
         state, timeout_s = _ServerState(), scaled(_TIMEOUT_S)
         connection.prepare_threshold = 1
         while True:
@@ -124,7 +130,15 @@ class ServerSampler:
                 self._note_held(state, queries, set(locks))
                 self._trace.set_levels(MeasureKind.OLDEST_TRANSACTION, now_ns(), {"": oldest_s})
             self._note_used(state, await fetch_within(connection, _TABLES, timeout_s), is_newest_primary)
+            await self._note_cpu_waits(node, state, connection)
             await asyncio.sleep(INTERVAL_S)
+
+    async def _note_cpu_waits(self, node: str, state: _ServerState, connection: Connection) -> None:
+        try:
+            rows = await fetch_within(connection, _SCHEDSTATS, scaled(_TIMEOUT_S))
+        except (psycopg.errors.InsufficientPrivilege, psycopg.errors.InternalError_):
+            return  # /proc is closed to the server, or a backend exited while its file was being read
+        self._trace.cpu_waits.add(node, now_ns(), state.backends.longest_wait_ns(dict(rows)))
 
     def _note_held(self, state: _ServerState, queries: dict[str, str], locks: set[str]) -> None:
         listeners = {pid: channels for pid, channels in state.listeners.items() if pid in queries}

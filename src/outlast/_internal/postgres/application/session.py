@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import json
 import math
 import re
@@ -64,6 +63,7 @@ _SETUP_TIMEOUT_S: Final = 1800.0
 _START_TIMEOUT_S: Final = 60.0
 _CATCH_UP_S: Final = 120.0
 _OWN_WORKERS_S: Final = 30.0
+_OTHER_WORKERS_S: Final = 120.0
 _POLL_S: Final = 0.1
 _QUOTED_LINES: Final = 12
 _NO_EXTENSION: Final = re.compile(r'extension "([\w-]+)" is not available|/([\w-]+)\.control"')
@@ -321,19 +321,21 @@ class ProgramSession:
             return
         if settings.http:
             self._drain_file.touch()
-            with contextlib.suppress(TimeoutError):
-                await asyncio.wait_for(self._drained(primary), _OWN_WORKERS_S)
+            await self._drained(primary, _OWN_WORKERS_S)
         if settings.processes:
             self._drain_file.write_text("stop the main process")
-            self._is_drained = await self._drained(primary)
+            self._is_drained = await self._drained(primary, _OTHER_WORKERS_S)
 
-    async def _drained(self, primary: str) -> bool:
+    async def _drained(self, primary: str, timeout_s: float) -> bool:
+        activity = self._activity
         return await sql_checks.wait_until_drained(
             self._cluster,
             primary,
             self._settings,
             lambda: self._acked_ids(self._recent_ops()),
-            max((slack for _, slack in self._activity.last_seen()), default=0) if self._activity else 0,
+            pause_ns=max((slack for _, slack in activity.last_seen()), default=0) if activity else 0,
+            timeout_s=timeout_s,
+            cpu_wait_s=lambda: sum(activity.cpu_waits()) if activity else 0.0,
         )
 
     def _work_ns(self) -> list[list[int]]:

@@ -27,7 +27,8 @@ from outlast._internal.results.history.programs import IdComparison, Invariant
 _TIMEOUT_S: Final = 60.0
 _EXAMPLES_MAX: Final = 5
 _DRAIN_PATIENCE_NS: Final = 10 * NS_PER_S
-_DRAIN_MAX_NS: Final = 120 * NS_PER_S
+_STARVED_S_MAX: Final = 240.0
+"""The most extra time that a program gets to make up for its waits for a CPU."""
 
 
 async def _column(cluster: Cluster, node: str, query: str, limit: str = "ALL") -> list[str | None]:
@@ -108,21 +109,30 @@ async def wait_until_drained(
     node: str,
     settings: ProgramSettings,
     acked: Callable[[], Collection[str]],
+    *,
     pause_ns: int,
+    timeout_s: float,
+    cpu_wait_s: Callable[[], float],
 ) -> bool:
     """Wait until the drill's queries pass or their results stop changing.
 
     Args:
         acked: Returns the IDs that the program has acknowledged so far.
         pause_ns: The longest normal pause of one of the program's workers.
+        cpu_wait_s: Returns the time that the program has lost in the whole run by waiting for a CPU. Its backlog
+            may be that much longer, so it gets that much more time.
 
     Returns:
         False if the results were still changing when the time limit was reached.
     """
+
+    def allowance_ns() -> int:
+        return pause_ns + int(min(cpu_wait_s(), _STARVED_S_MAX) * NS_PER_S)
+
     began_ns = progress_ns = now_ns()
     previous = None
-    while now_ns() < progress_ns + _DRAIN_PATIENCE_NS + pause_ns:
-        if now_ns() > began_ns + _DRAIN_MAX_NS + pause_ns:
+    while now_ns() < progress_ns + _DRAIN_PATIENCE_NS + allowance_ns():
+        if now_ns() > began_ns + timeout_s * NS_PER_S + allowance_ns():
             return False
         await asyncio.sleep(1)
         ids = (

@@ -8,6 +8,9 @@ from typing import Final, Literal
 
 Likeness = Literal["different", "doubtful", "same"]
 
+STARVED_SHARE: Final = 0.5
+"""A program that waits for a CPU for more than this share of the time can run into its timeouts."""
+
 
 class MeasureKind(StrEnum):
     """What is measured in both runs, in the order of a report."""
@@ -79,6 +82,7 @@ class ComparedMeasure:
 
     Attributes:
         example: For lines and errors, the last one of this kind.
+        is_starved: Whether waits for a CPU explain the difference. The result is then ``doubtful``.
     """
 
     kind: MeasureKind
@@ -88,6 +92,7 @@ class ComparedMeasure:
     control_high: float
     result: Likeness = "same"
     example: str = ""
+    is_starved: bool = False
 
     @property
     def title(self) -> str:
@@ -114,6 +119,8 @@ class ControlComparison:
         has_finished: Whether both runs have done about the same writes, and stopped.
         unobserved: What could not be compared, each with the reason.
         error: Why there is no comparison, or "".
+        cpu_wait_share: The share of the compared period that the program lost by waiting for a CPU.
+        control_cpu_wait_share: The same for the control.
     """
 
     measures: tuple[ComparedMeasure, ...] = ()
@@ -124,3 +131,5 @@ class ControlComparison:
     has_finished: bool = False
     unobserved: tuple[str, ...] = ()
     error: str = ""
+    cpu_wait_share: float = 0.0
+    control_cpu_wait_share: float = 0.0

@@ -6,6 +6,8 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import ClassVar
 
+from outlast._internal.base.units import NS_PER_S
+
 
 class PartKind(StrEnum):
     """The kinds of regular activity that are observed in a user's program, from the most specific to the least."""
@@ -91,6 +93,7 @@ class SteadyState:
         connections: How many long-lived connections the program had before the first fault.
         drivers: The drivers and pools that the program's processes were seen to use.
         proxy_hosts: The hosts that run a proxy or a pooler.
+        cpu_waits: The share of each second from ``since_ns`` on that the program lost by waiting for a CPU.
     """
 
     since_ns: int
@@ -100,3 +103,11 @@ class SteadyState:
     drivers: tuple[str, ...] = ()
     errors: tuple[ErrorSeries, ...] = ()
     proxy_hosts: tuple[str, ...] = ()
+    cpu_waits: tuple[float, ...] = ()
+
+    def cpu_wait_share(self, start_ns: int, end_ns: int) -> float:
+        """Return the share of a period that the program lost by waiting for a CPU, or 0 if that is unknown."""
+        first = start_ns // NS_PER_S - self.since_ns // NS_PER_S
+        last = end_ns // NS_PER_S - self.since_ns // NS_PER_S
+        shares = self.cpu_waits[max(0, first) : max(0, last + 1)]
+        return sum(shares) / len(shares) if shares else 0.0

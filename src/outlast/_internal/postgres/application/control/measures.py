@@ -9,6 +9,7 @@ import numpy as np
 
 from outlast._internal.postgres.application.control.output_lines import UsualOutput
 from outlast._internal.postgres.application.control.responses import TRAIT_MARK
+from outlast._internal.postgres.application.control.starvation import Starvation
 from outlast._internal.postgres.application.control.tolerance import (
     REGULAR_SECONDS,
     Deviation,
@@ -58,7 +59,17 @@ class PeriodComparison:
             np.count_nonzero(pair.recent) > 1 and not self._output.knows(line)
             for line, pair in self._of_kind(MeasureKind.OUTPUT).items()
         )
-        self.deviations = {measure: found for measure in self._pairs if (found := self._deviation(*measure))}
+        waits = MeasurePair(own.cpu_wait_shares(), control.cpu_wait_shares(), ages)
+        table_use = [*self._of_kind(MeasureKind.READS).values(), *self._of_kind(MeasureKind.WRITES).values()]
+        self.starvation = Starvation(waits, table_use)
+        self.deviations = {measure: found for measure in self._pairs if (found := self._weigh(*measure))}
+
+    def _weigh(self, kind: MeasureKind, name: str) -> Deviation | None:
+        """Return a measure's deviation, which is only doubtful if waits for a CPU explain it."""
+        deviation = self._deviation(kind, name)
+        if deviation and self.starvation.explains(kind, name, self._pairs[kind, name], deviation):
+            return Deviation("doubtful", deviation.until, is_starved=True)
+        return deviation
 
     def _of_kind(self, kind: MeasureKind) -> dict[str, MeasurePair]:
         return {name: pair for (own, name), pair in self._pairs.items() if own is kind}
@@ -128,4 +139,5 @@ class PeriodComparison:
                 figures = (pair.recent.mean(), *pair.control_range)
             value, low, high = (round(float(figure), 2) for figure in figures)
             result, example = results.get((kind, name), "same"), examples.get((kind, name), "")
-            yield ComparedMeasure(kind, name, value, low, high, result, example)
+            is_starved = (kind, name) in results and self.deviations[kind, name].is_starved
+            yield ComparedMeasure(kind, name, value, low, high, result, example, is_starved)

@@ -58,6 +58,7 @@ class LastingDeviations:
         self._due = due
         self._first = 0
         self._since: dict[Measure, int] = {}
+        self._last_starved: dict[Measure, int] = {}
 
     def results(self, deviations: dict[Measure, Deviation], ages: RunAges) -> dict[Measure, Likeness] | None:
         """Return the final result of each deviation, or None to observe for longer."""
@@ -65,8 +66,12 @@ class LastingDeviations:
         self._since = {measure: self._since.get(measure, ages.end) for measure in deviations}
         for (kind, name), deviation in deviations.items():
             least_s = _CONFIRM_S if kind in _WITHOUT_ECHO else max(ages.least_window, ages.outage)
+            if deviation.is_starved:
+                self._last_starved[kind, name] = ages.end
+            lasting_from = self._since[kind, name] + least_s
+            unexplained_from = self._last_starved.get((kind, name), 0) + _CONFIRM_S
             if deviation.result == "different" and deviation.until > max(
-                self._due, self._since[kind, name] + least_s
+                self._due, lasting_from, unexplained_from
             ):
                 return {measure: other.result for measure, other in deviations.items()}
         last = max(self._due, ages.resumed + ages.outage) + 4 * ages.least_window
@@ -157,6 +162,8 @@ class ControlObservation:
                 name: self._pause_ns(MeasureKind.WRITES, name) for name in control.named(MeasureKind.WRITES)
             },
             has_finished=self.has_finished,
+            cpu_wait_share=round(period.starvation.share, 2),
+            control_cpu_wait_share=round(period.starvation.control_share, 2),
         )
 
     async def _awaited_control(self, own: MeasuredSeconds) -> bool:

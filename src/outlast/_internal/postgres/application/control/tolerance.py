@@ -26,10 +26,12 @@ class Deviation(NamedTuple):
     """The result of a test, with the age at which the measure last departed from the control.
 
     The result ``same`` marks a departure that chance explains, but that a longer look may confirm.
+    ``is_starved`` marks one that waits for a CPU explain.
     """
 
     result: Likeness
     until: int
+    is_starved: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -126,13 +128,13 @@ class MeasurePair:
             return None
         return Deviation("different" if ages.end - last > 3 * pause + 5 else "doubtful", ages.end)
 
-    def slower(self) -> Deviation | None:
+    def slower(self, slowdown: float = 1.0) -> Deviation | None:
         low, _ = self.usual_range
-        return self._beyond(low, -1, _DOUBTFUL_DROP, _CERTAIN_DROP)
+        return self._beyond(low / slowdown, -1, _DOUBTFUL_DROP, _CERTAIN_DROP)
 
-    def faster(self) -> Deviation | None:
+    def faster(self, control_slowdown: float = 1.0) -> Deviation | None:
         """Test for more work than the control has done since the time of the fault, which no backlog explains."""
-        _, high = self.usual_range
+        high = self.usual_range[1] * control_slowdown
         since_fault, control = self._own[self._ages.fault :], self._control[self._ages.fault :]
         is_new = not high and np.count_nonzero(self.recent) >= REGULAR_SECONDS
         deviation = self._beyond(high, 1, _DOUBTFUL_RISE, _CERTAIN_RISE) if high or is_new else None

@@ -16,6 +16,7 @@ from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.files import atomic_path
 from outlast._internal.base.private_files import write_private
 from outlast._internal.base.units import NS_PER_S
+from outlast._internal.postgres.application.cpu_waits import CpuWaits
 from outlast._internal.results.history.comparison import MeasureKind
 
 Values = NDArray[np.float64]
@@ -34,11 +35,16 @@ class MeasuredSeconds:
 
     Attributes:
         start_s: The monotonic time of age 0.
+        cpu_waits: The share of each second that was lost by waiting for a CPU. It is empty if that is unknown.
     """
 
     start_s: int
     length: int
     series: dict[Measure, Values]
+    cpu_waits: tuple[float, ...] = ()
+
+    def cpu_wait_shares(self) -> Values:
+        return np.array(self.cpu_waits) if self.cpu_waits else np.zeros(self.length)
 
     def of(self, kind: MeasureKind, name: str) -> Values:
         return self.series.get((kind, name), np.zeros(self.length))
@@ -54,10 +60,14 @@ class MeasuredSeconds:
 
     def write(self, path: Path) -> None:
         series = [[*measure, values.round(2).tolist()] for measure, values in self.series.items()]
+        stored = {
+            "start_s": self.start_s,
+            "length": self.length,
+            "series": series,
+            "cpu_waits": self.cpu_waits,
+        }
         with atomic_path(path) as new:
-            write_private(
-                new, json.dumps({**_FORMAT, "start_s": self.start_s, "length": self.length, "series": series})
-            )
+            write_private(new, json.dumps(_FORMAT | stored))
 
     @classmethod
     def read(cls, path: Path) -> MeasuredSeconds | None:
@@ -69,8 +79,9 @@ class MeasuredSeconds:
                 (MeasureKind(kind), str(name)): np.array(values, np.float64).reshape(length)
                 for kind, name, values in stored["series"]
             }
-            if _FORMAT.items() <= stored.items():
-                return cls(int(stored["start_s"]), length, series)
+            cpu_waits = tuple(map(float, stored.get("cpu_waits", ())))
+            if _FORMAT.items() <= stored.items() and len(cpu_waits) in (0, length):
+                return cls(int(stored["start_s"]), length, series, cpu_waits)
         except FileNotFoundError:
             return None
         except (OSError, ValueError, LookupError, TypeError):
@@ -102,6 +113,7 @@ class ActivityTrace:
     def __init__(self) -> None:
         self._seconds: dict[MeasureKind, dict[str, dict[int, float]]] = {kind: {} for kind in MeasureKind}
         self.examples: dict[Measure, str] = {}
+        self.cpu_waits = CpuWaits()
 
     def count(self, kind: MeasureKind, name: str, at_ns: int, amount: float = 1, example: str = "") -> None:
         names, second = self._seconds[kind], at_ns // NS_PER_S
@@ -129,4 +141,4 @@ class ActivityTrace:
                 for second in range(start_s, start_s + length):
                     values.append(seconds.get(second, values[-1] if kind.is_level else 0.0))
                 series[kind, name] = np.array(values[1:], np.float64)
-        return MeasuredSeconds(start_s, length, series)
+        return MeasuredSeconds(start_s, length, series, self.cpu_waits.shares(start_ns, end_ns))

@@ -13,6 +13,7 @@ from outlast._internal.results.checkers.durability.writes import seconds_in
 from outlast._internal.results.checkers.programs.advice import NEVER_RECONNECTED
 from outlast._internal.results.checkers.programs.diagnosis import cause_in_program, printed_error, quoting
 from outlast._internal.results.checkers.programs.downtime import RECOVERED_AFTER, RECOVERY
+from outlast._internal.results.checkers.programs.starvation import invalidate_as_starved
 from outlast._internal.results.checkers.programs.steady_state import MARGIN_NS
 from outlast._internal.results.history.comparison import ComparedMeasure, MeasureKind
 from outlast._internal.results.history.history import History
@@ -35,7 +36,14 @@ def with_comparison(finding: Finding, history: History, record: ProgramRecord) -
         return finding
     if different and comparison.is_confirmed:
         return _failed(finding, history, _cause(record, different, comparison.until_ns), comparison.until_ns)
-    doubts = _listed([measure for measure in comparison.measures if measure.result != "same"])
+    doubtful = [measure for measure in comparison.measures if measure.result != "same"]
+    doubts = _listed(doubtful)
+    if finding.verdict is Verdict.PASS and doubtful and all(measure.is_starved for measure in doubtful):
+        measured = (
+            f"your program and the servers waited for a CPU {comparison.cpu_wait_share:.0%} of the time, "
+            f"and {comparison.control_cpu_wait_share:.0%} in the control run"
+        )
+        return invalidate_as_starved(replace(finding, summary=f"the runs differ in {doubts}"), measured)
     if finding.verdict is Verdict.PASS and (doubts or comparison.error):
         summary = comparison.error or f"a difference from the control run stayed doubtful ({doubts})"
         return replace(finding, verdict=Verdict.UNKNOWN, summary=summary)

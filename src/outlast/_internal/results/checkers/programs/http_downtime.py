@@ -8,11 +8,13 @@ from typing import Final
 import numpy as np
 
 from outlast._internal.base.units import NS_PER_S
+from outlast._internal.base.wording import plural
 from outlast._internal.results.checkers.availability.outage import availability
 from outlast._internal.results.checkers.base import Finding, Verdict, worst
 from outlast._internal.results.checkers.programs.control import with_comparison
 from outlast._internal.results.checkers.programs.downtime import ProgramOutage
 from outlast._internal.results.checkers.programs.requests import record_of
+from outlast._internal.results.checkers.programs.starvation import invalidate_as_starved, starved_timeouts
 from outlast._internal.results.history.history import History
 from outlast._internal.results.history.http import (
     STREAK_MIN,
@@ -51,6 +53,18 @@ class ServiceOutage(ProgramOutage):
 
     def check(self, history: History, deadline: int) -> Finding:
         """Report the downtime. O(n log n) for each URL."""
+        finding = self._compared_downtime(history, deadline)
+        if finding.verdict is not Verdict.FAIL:
+            return finding
+        is_starved = starved_timeouts(history.ops, record_of(history, self.workload))
+        if not is_starved.any():
+            return finding
+        if self._compared_downtime(_as_answered(history, is_starved), deadline).verdict is Verdict.FAIL:
+            return finding
+        requests = plural(int(is_starved.sum()), "request")
+        return invalidate_as_starved(finding, f"{requests} timed out while your program waited for a CPU")
+
+    def _compared_downtime(self, history: History, deadline: int) -> Finding:
         return with_comparison(self._downtime(history, deadline), history, record_of(history, self.workload))
 
     def _downtime(self, history: History, deadline: int) -> Finding:
@@ -118,6 +132,13 @@ class ServiceOutage(ProgramOutage):
         has_committed = (ops.f_is(commit_function(self.workload)) & (ops.invoke_ns >= history.start_ns)).any()
         pauses_ns = np.diff(record_of(history, self.workload).writable_ns)
         return is_undisturbed and not has_committed and bool((pauses_ns > _NOTICEABLE_NS).any())
+
+
+def _as_answered(history: History, requests: Mask) -> History:
+    """Return the history as it would be if some requests had succeeded."""
+    outcome = history.ops.outcome.copy()
+    outcome[requests] = Outcome.OK
+    return replace(history, ops=replace(history.ops, outcome=outcome))
 
 
 def _lucky_successes(history: History, sent: I64) -> I64:
