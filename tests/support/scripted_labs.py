@@ -30,6 +30,7 @@ class Happening:
         busy: Whether the machine was overloaded.
         duties: What a step of the tour records. None means that it proves all that was planned.
         obstacle: Why that step ended early.
+        stalled: Whether Outlast's own load stalled briefly.
     """
 
     lost: int = 0
@@ -44,6 +45,7 @@ class Happening:
     acked: int = 100
     duties: Sequence[HostDuty] | None = None
     obstacle: str = ""
+    stalled: bool = False
 
 
 def _check(name: str, holds: bool, value: Any, limit: Any, **more: Any) -> CheckResult:
@@ -89,6 +91,8 @@ def report_of(drill: DrillSpec, run: Happening) -> RunEnd:
             else [_check("leader_changes", failover == bool(wanted), int(failover), wanted)]
         ),
     ]
+    if run.stalled:
+        checks.append(CheckResult("as_planned", Verdict.INVALID, "the load stalled", obstacle="overload"))
     if run.duties is not None:
         found = duties_finding(run.duties, run.obstacle)
         checks.append(CheckResult(found.name, found.verdict, found.summary, evidence=found.evidence))

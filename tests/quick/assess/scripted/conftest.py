@@ -80,7 +80,7 @@ def assess(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Awa
             simulate=False,
             started_ns=0,
         )
-        (store := tmp_path / "store").mkdir()
+        (store := tmp_path / "store").mkdir(exist_ok=True)
         plan = plan_of(replace(request, **changes))
         plan.place.store, plan.place.executor = store, labs
         return await PlanRunner(plan, progress).run()

@@ -54,6 +54,15 @@ async def test_a_suspected_loss_gets_one_real_run_after_the_verdict(assess, sugg
     assert [row.failure.name for row in recovery_rows(result)] == LIST
 
 
+async def test_a_resumed_assessment_keeps_the_simulation_and_the_run_of_its_suspect(assess, suggest):
+    simulated = suggest(LOSS)
+    labs = ScriptedLabs(lambda drill, _spec: Happening(lost=4 if drill.name == "suspect" else 0))
+    first = await assess(labs, simulate=True)
+    resumed = await assess(labs, simulate=True)
+    assert (len(simulated), len(labs.runs)) == (1, 4)
+    assert (resumed.findings, resumed.simulated) == (first.findings, first.simulated)
+
+
 @pytest.mark.parametrize(("kind", "heal_s"), [(FindingKind.NO_FAILOVER, 20), (LOSS, 120)])
 async def test_a_suspect_that_is_harmless_or_long_is_only_reported(assess, suggest, kind, heal_s):
     suggest(kind, heal_s)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast._internal.assess.report.wording import sentence
 from outlast._internal.results.history.assessment import Assessment
 
 INCONCLUSIVE_RUNS: Final = "Inconclusive runs"
@@ -17,9 +16,9 @@ def describe_inconclusive_runs(assessment: Assessment) -> list[str]:
         if not assessment.tested and not run.store:
             continue  # nothing has started, which the warnings and the untested failures explain
         name = f"{run.failure}, with a fix" if run.with_fix else run.failure
-        text = f"{name}: {sentence(run.reason)}"
+        text = f"{name}: {run.reason.removesuffix('.')}."
         if run.seen:
-            text += f" It also saw: {sentence('; '.join(run.seen))}"
+            text += f" It also saw: {'; '.join(run.seen).removesuffix('.')}."
         if run.store:
             text += f" See {run.store}"
         texts.append(text)
