@@ -51,8 +51,7 @@ def _counts(duty: HostDuty, outcome: RunOutcome, run: ShownRun) -> bool:
     """Return whether a duty enters the matrix. A disturbed step proves nothing, but what it saw fail counts."""
     if duty.state == "failed":
         return not is_void(_classify_duty(duty, outcome), run)
-    is_overloaded = any(check.obstacle == "overload" for check in run.checks)
-    return outcome.rules_anything_out and not is_overloaded
+    return outcome.rules_anything_out
 
 
 def add_failed_duties(outcome: RunOutcome, failed: Sequence[HostDuty]) -> RunOutcome:
