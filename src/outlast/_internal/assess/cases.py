@@ -391,6 +391,10 @@ class Confirmed:
                 continue
             if kind is self.kind or not self.case.had_originally(kind, outcome):
                 return sighting.summary
+        was_usable = {duty.duty for duty in self.worst.duties if not duty.never_worked}
+        for duty in outcome.duties:
+            if duty.never_worked and duty.duty in was_usable:
+                return duty.reason
         limit_s = self.case.experiment.outage_limit_s + self.case.experiment.allowance_s
         if self.kind is FindingKind.SLOW_RECOVERY and not outcome.gap and (outcome.outage_s or 0.0) > limit_s:
             return f"Writes stopped for {outcome.outage_s:.1f} s; the limit is {limit_s:g} s"

@@ -14,6 +14,7 @@ from outlast._internal.results.history.coverage import WHOLE_CLUSTER, HostDuty, 
 def coverage_of(plan: RunnablePlan, cases: Sequence[FailureCase]) -> tuple[HostDuty, ...]:
     """Return each duty's state. A duty that several steps test is proved only if all of them proved it."""
     duties = [duty for case in cases for duty in _duties_of(case)]
+    duties = list(_judge_entries(duties, plan))
     for failure in plan.not_selected:
         duties += [replace(duty, reason="--only left its step out") for duty in failure.duties]
     for left in plan.excluded:
@@ -36,6 +37,23 @@ def coverage_of(plan: RunnablePlan, cases: Sequence[FailureCase]) -> tuple[HostD
         for duty in combined(duties)
         if duty.state == "failed" or duty.host != WHOLE_CLUSTER or duty.duty not in blamed
     )
+
+
+def _judge_entries(duties: Sequence[HostDuty], plan: RunnablePlan) -> Iterator[HostDuty]:
+    """Name the ports, databases and logins, and apply ``--accept`` to those that worked in no run."""
+    names = {duty.duty: duty.name for duty in plan.feature_duties}
+    proved = {duty.duty for duty in duties if duty.state == "proved"}
+    for duty in duties:
+        if not duty.never_worked:
+            yield replace(duty, name=names.get(duty.duty, ""))
+        elif duty.duty in proved:
+            yield replace(
+                duty, never_worked=False, reason=f"it worked in one run, but in another, {duty.reason}"
+            )
+        elif plan.selection.accepts(duty.name):
+            yield replace(duty, is_accepted=True)
+        else:
+            yield duty
 
 
 def _excuses_probes(step: FailureCase) -> bool:

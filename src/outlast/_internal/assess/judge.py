@@ -9,12 +9,15 @@ from collections.abc import Sequence
 
 from outlast._internal.assess.cases import SEVERITY, Confirmed, FailureCase
 from outlast._internal.results.checkers.base import Verdict
+from outlast._internal.results.history.coverage import unaccepted_entries
 
 
 def judge_failure(case: FailureCase) -> Verdict:
     """Return the verdict on one failure. A finding that the user has not accepted fails it, in whichever run."""
     if unaccepted_findings([case]):
         return Verdict.FAIL
+    if any(unaccepted_entries(run.duties, case.selection.accepted) for run in case.first.outcomes):
+        return Verdict.UNKNOWN
     if is_tested(case):
         return Verdict.PASS
     return Verdict.UNKNOWN

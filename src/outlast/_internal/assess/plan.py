@@ -133,7 +133,8 @@ def plan_of(request: AssessmentRequest) -> RunnablePlan:
     excluded_steps = [left for left in excluded if left.failure.duties]
     if TOUR in selection.only and excluded_steps and not any(failure.duties for failure in failures):
         raise ConfigError(f"{TOUR} cannot be tested: {excluded_steps[0].reason}", key="--only")
-    selection.check_names(failures)
+    feature_duties = list_feature_duties(spec, failures)
+    selection.check_names(failures, feature_duties)
     experiments, not_selected, refused = [], [], []
     for failure in failures:
         name = failure.drill.name
@@ -152,7 +153,6 @@ def plan_of(request: AssessmentRequest) -> RunnablePlan:
         raise UnavailableError(
             f"none of the failure scenarios can be tested on this cluster: {refused[0].reason}"
         )
-    has_tour = any(failure.duties for failure in failures)
     plan = RunnablePlan(
         request=request,
         spec=spec,
@@ -162,12 +162,18 @@ def plan_of(request: AssessmentRequest) -> RunnablePlan:
         not_selected=tuple(not_selected),
         excluded=tuple(excluded),
         refused=tuple(refused),
-        feature_duties=tuple(system(spec.system).feature_duties(spec)) if has_tour else (),
+        feature_duties=feature_duties,
         untestable=tuple(place.untested(spec)),
         review=(place.review(spec) or ()) if request.review is None else request.review,
     )
     _check_budget(plan)
     return plan
+
+
+def list_feature_duties(spec: ClusterSpec, failures: Sequence[FailureMode]) -> tuple[HostDuty, ...]:
+    """Return the duties that every step of the tour probes, or () if ``failures`` has no such step."""
+    has_tour = any(failure.duties for failure in failures)
+    return tuple(system(spec.system).feature_duties(spec)) if has_tour else ()
 
 
 def _without_excluded(selection: FailureSelection, excluded: Sequence[ExcludedFailure]) -> FailureSelection:

@@ -236,7 +236,7 @@ class PlanRunner:
         self._files.write(trial)
         self._report(describe_start(pending))
         try:
-            outcome = await run_trial(pending, self._plan.request.seed)
+            outcome = await run_trial(pending, self._plan)
         except PlaceUnusableError as error:
             self._state.stop = error
             return

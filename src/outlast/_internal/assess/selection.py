@@ -9,7 +9,8 @@ from outlast._internal.base.config.document import did_you_mean
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.results.history.assessment import DOWNTIME_SUFFIX, accepted_names
-from outlast._internal.results.history.coverage import TOUR, is_tour_step
+from outlast._internal.results.history.coverage import TOUR, HostDuty, is_tour_step
+from outlast._internal.results.history.features import is_entry_name
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -19,7 +20,8 @@ class FailureSelection:
     Attributes:
         only: The failures to run, or () for all. If any failure is left out, the verdict cannot be ``pass``.
         accepted: The failures that still run, but whose findings neither fail the assessment nor get a proposed
-            fix. With the suffix ``:downtime``, that applies only to the failure's downtime.
+            fix. With the suffix ``:downtime``, that applies only to the failure's downtime. The name of a port, a
+            database or a login accepts only that it never worked.
         skipped: The failures to leave out. If there are any, the verdict cannot be ``pass``.
         not_allowed: The optional failures that cannot run in the environment under test, such as an attached
             cluster. If there are any, the verdict cannot be ``pass``, but a fix can still be verified.
@@ -35,6 +37,12 @@ class FailureSelection:
     def __post_init__(self) -> None:
         for value in self.accepted:
             name, colon, suffix = value.partition(":")
+            if colon and is_entry_name(name):
+                raise ConfigError(
+                    f"{value!r} has a suffix, which only a failure can have",
+                    key="--accept",
+                    hint=f"write {name}",
+                )
             if colon and colon + suffix != DOWNTIME_SUFFIX:
                 raise ConfigError(
                     f"{value!r} has an unknown suffix",
@@ -51,7 +59,8 @@ class FailureSelection:
     @property
     def names_by_option(self) -> dict[str, Sequence[str]]:
         """The failures that ``--only`` and ``--accept`` name."""
-        return {"--only": self.only, "--accept": accepted_names(self.accepted)}
+        failures = [name for name in accepted_names(self.accepted) if not is_entry_name(name)]
+        return {"--only": self.only, "--accept": failures}
 
     @property
     def is_shortened(self) -> bool:
@@ -63,7 +72,12 @@ class FailureSelection:
         return not self.only or _is_among(name, self.only)
 
     def runs_any(self, name: str) -> bool:
-        """Return whether ``only`` lets a failure run, or any step of it if it is the tour."""
+        """Return whether ``only`` lets a failure run, or any step of it if it is the tour.
+
+        A port, a database or a login may be accepted with any selection.
+        """
+        if is_entry_name(name):
+            return True
         return self.selects(name) or (name == TOUR and any(map(is_tour_step, self.only)))
 
     def accepts(self, name: str, suffix: str = "") -> bool:
@@ -76,21 +90,27 @@ class FailureSelection:
         is_covered = bool(failure.covered_by) and names.issuperset(failure.covered_by)
         return not is_covered or failure.drill.name in (*self.only, *accepted_names(self.accepted))
 
-    def check_names(self, failures: Sequence[FailureMode]) -> None:
+    def check_names(self, failures: Sequence[FailureMode], duties: Sequence[HostDuty] = ()) -> None:
         """Raise ConfigError for an unknown name in ``only`` or ``accepted``.
 
         An accepted failure that ``only`` excludes is an error too. If ``failures`` is empty, no name counts as
         unknown.
+
+        Args:
+            duties: The duties of the cluster's ports, databases and logins.
         """
+        entries = sorted({duty.name for duty in duties if duty.name})
+        self._check_entries(entries)
         known = [failure.drill.name for failure in failures]
         known += [TOUR] if any(map(is_tour_step, known)) else []
         for option, names in self.names_by_option.items():
+            offered = known + entries if option == "--accept" else known
             for name in names:
                 if known and name not in known:
                     raise ConfigError(
                         f"this cluster's list has no failure named {name!r}",
                         key=option,
-                        hint=f"{did_you_mean(name, known)} (--dry-run prints the list)",
+                        hint=f"{did_you_mean(name, offered)} (--dry-run prints the list)",
                     )
         for name in accepted_names(self.accepted):
             if not self.runs_any(name):
@@ -98,6 +118,15 @@ class FailureSelection:
                     f"{name} would not run, because --only leaves it out",
                     key="--accept",
                     hint="add it to --only, or remove it from --accept",
+                )
+
+    def _check_entries(self, known: Sequence[str]) -> None:
+        for name in filter(is_entry_name, self.accepted):
+            if name not in known:
+                raise ConfigError(
+                    f"this assessment has no port, database or login named {name!r}",
+                    key="--accept",
+                    hint=did_you_mean(name, known) if known else "remove it from --accept",
                 )
 
 

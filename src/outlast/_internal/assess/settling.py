@@ -11,6 +11,7 @@ from typing import Final
 
 from outlast._internal.assess.experiment import Experiment
 from outlast._internal.assess.outcome import RunOutcome
+from outlast._internal.assess.reading.tour import add_failed_duties
 from outlast._internal.base.wording import sentence
 from outlast._internal.lab.interfaces.assessment import Remedy
 from outlast._internal.results.history.assessment import DOWNTIME_KINDS, FindingKind
@@ -30,10 +31,37 @@ _DIFFERENCES_SHOWN: Final = 3
 _PREDICTED: Final = frozenset({*DOWNTIME_KINDS, FindingKind.NO_REJOIN})
 
 
+def fail_predicted_entries(
+    run: RunOutcome, experiment: Experiment, review: Sequence[ReviewItem], accepted: Sequence[str]
+) -> RunOutcome:
+    """Fail each port, database or login that never worked, as the review predicted, unless the user accepts it."""
+    predicted: set[str] = set()
+    for item in review:
+        if _applies_at_start(item, experiment):
+            predicted.update(item.entries)
+    duties = []
+    for duty in run.duties:
+        is_failed = duty.never_worked and duty.name in predicted and duty.name not in accepted
+        duties.append(replace(duty, state="failed") if is_failed else duty)
+    if tuple(duties) == run.duties:
+        return run
+    failed = [duty for duty in duties if duty.state == "failed"]
+    return add_failed_duties(replace(run, duties=tuple(duties)), failed)
+
+
+def _applies_at_start(item: ReviewItem, experiment: Experiment) -> bool:
+    """Return whether an item can explain a failure before the faults. One that is only about standbys cannot."""
+    nodes = {node.name for node in experiment.spec.nodes}
+    return nodes.isdisjoint(item.hosts) or experiment.spec.primary().name in item.hosts
+
+
 def confirmed_by(
     run: RunOutcome, kind: FindingKind, experiment: Experiment, review: Sequence[ReviewItem]
 ) -> list[ReviewItem]:
     """Return the items of the review that predicted a run's finding of this kind."""
+    if kind is FindingKind.FEATURE_LOST:
+        names = {cell.name for cell in run.duties if cell.never_worked and cell.state == "failed"}
+        return [item for item in review if names.intersection(item.entries)]
     if kind not in _PREDICTED or not experiment.spec.traits.runs_user_files:
         return []
     is_about_standby = kind is FindingKind.NO_REJOIN
@@ -147,6 +175,7 @@ def _has_passed(
         cells = [cell for cell in coverage if cell.duty.endswith(item.duty) and cell.is_testable]
         own = [cell for cell in cells if cell.host in item.hosts]
         cells += [cell for cell in coverage if (cell.host, cell.state) == (WHOLE_CLUSTER, "failed")]
+        cells += [cell for cell in coverage if cell.never_worked or cell.name in item.entries]
         # A label marks a duty that was done with help, such as by an operator.
         is_unaided = bool(own) and not any(cell.label for cell in own)
         return is_unaided and all(cell.state == "proved" for cell in cells)

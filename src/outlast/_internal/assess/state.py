@@ -28,6 +28,7 @@ from outlast._internal.assess.verdict import judge_assessment
 from outlast._internal.base.clock import timestamp
 from outlast._internal.base.config import ClusterSpec, load_cluster
 from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.base.wording import joined
 from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.results.history.assessment import (
@@ -36,7 +37,7 @@ from outlast._internal.results.history.assessment import (
     TriedRemedy,
     UntestedItem,
 )
-from outlast._internal.results.history.coverage import open_duties
+from outlast._internal.results.history.coverage import open_duties, unaccepted_entries
 from outlast._internal.results.history.review import REVIEW_KEY
 from outlast._internal.results.report.versions import merged_versions, unobserved_in
 
@@ -202,7 +203,10 @@ class AssessmentState:
         remedy = result.recommend_change(self.cases, proposal)
         if remedy is None or not remedy.verified:
             return remedy
-        if steps := [duty.step for duty in open_duties(coverage_of(self.plan, fixed)) if duty.step]:
+        coverage = coverage_of(self.plan, fixed)
+        if names := unaccepted_entries(coverage, self.plan.selection.accepted):
+            return replace(remedy, verified=False, result=f"With this change, {joined(names)} never worked")
+        if steps := [duty.step for duty in open_duties(coverage) if duty.step]:
             return replace(
                 remedy, verified=False, result=f"With this change, {steps[0]} left a duty untested"
             )

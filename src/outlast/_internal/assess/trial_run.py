@@ -7,24 +7,29 @@ from dataclasses import replace
 
 from outlast._internal.assess.outcome import RunOutcome
 from outlast._internal.assess.place import PlacedRun
+from outlast._internal.assess.plan import RunnablePlan
 from outlast._internal.assess.reading.run import read_outcome
 from outlast._internal.assess.repeats import PendingTrial
+from outlast._internal.assess.settling import fail_predicted_entries
 from outlast._internal.assess.status import label_of
 from outlast._internal.assess.trials import Trial
 from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.base.wording import joined
 
 
-async def run_trial(pending: PendingTrial, first_seed: int) -> RunOutcome:
+async def run_trial(pending: PendingTrial, plan: RunnablePlan) -> RunOutcome:
     """Run a trial whose drill file has been written. Raises PlaceUnusableError."""
     trial = pending.trial
     experiment = trial.experiment
-    seed = first_seed + len(trial.attempts)
+    seed = plan.request.seed + len(trial.attempts)
     try:
         end = await experiment.place.run(_place_run(pending, seed))
     except (UnavailableError, ConfigError) as error:
         # The executor or a file has become unavailable. Keep the findings so far.
         return RunOutcome(seed=seed, gap=error.message, is_refused=True, detour=pending.detour)
-    return replace(read_outcome(end, experiment, seed, trial.suspected), detour=pending.detour)
+    outcome = read_outcome(end, experiment, seed, trial.suspected)
+    outcome = fail_predicted_entries(outcome, experiment, plan.review, plan.selection.accepted)
+    return replace(outcome, detour=pending.detour)
 
 
 def _place_run(pending: PendingTrial, seed: int) -> PlacedRun:
@@ -65,4 +70,6 @@ def describe_end(trial: Trial, outcome: RunOutcome) -> str:
         return f"no verdict: {label}: {outcome.gap}"
     if any(earlier.found for earlier in trial.outcomes):
         return f"passed this time, but the earlier finding counts: {label}"
+    if names := [duty.name for duty in outcome.duties if duty.never_worked]:
+        return f"no finding, but {joined(names)} never worked: {label}"
     return f"passed: {label}"

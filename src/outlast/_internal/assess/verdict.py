@@ -20,7 +20,7 @@ from outlast._internal.base.lab_differences import (
 from outlast._internal.base.wording import joined, plural
 from outlast._internal.postgres.endpoint import endpoint_of
 from outlast._internal.results.checkers.base import Verdict
-from outlast._internal.results.history.coverage import open_duties
+from outlast._internal.results.history.coverage import open_duties, unaccepted_entries
 from outlast._internal.results.report.review import counted
 
 VerdictValue = Literal["pass", "fail", "unknown"]
@@ -102,7 +102,10 @@ def _open_duties(plan: RunnablePlan, cases: Sequence[FailureCase]) -> Iterator[s
     ran = replace(plan, not_selected=(), excluded=())
     if not any(experiment.failure.duties for experiment in plan.experiments):
         return
-    if duties := open_duties(coverage_of(ran, standard_cases(cases))):
+    coverage = coverage_of(ran, standard_cases(cases))
+    if names := unaccepted_entries(coverage, plan.selection.accepted):
+        yield f"{joined(names)} never worked"
+    if duties := [duty for duty in open_duties(coverage) if not duty.never_worked]:
         yield f"the tour did not prove {joined([f'{duty.host}: {duty.duty}' for duty in duties])}"
 
 

@@ -10,8 +10,9 @@ from outlast._internal.deployment.backup_directory import CHECK_FIRST
 from outlast._internal.deployment.formats.settings import Edit, FileSetting
 from outlast._internal.deployment.formats.unknown import is_known, skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
-from outlast._internal.results.history.review import ReviewItem
+from outlast._internal.results.history.review import SERVES, ReviewItem
 from outlast._internal.review.catalog import all_checks
+from outlast._internal.review.entries import entries_defined_at
 from outlast._internal.review.rule import Problem, ReviewRule
 from outlast._internal.review.rules.deployment.shared import SYNTAX
 from outlast._internal.review.unknowns import may_be_scripted, with_unknown_values
@@ -110,6 +111,7 @@ def item_of(rule: ReviewRule, problem: Problem, deployment: Deployment) -> Revie
         settled_by=rule.settling_failure,
         duty=rule.duty,
         hosts=_hosts_of(problem, deployment) if rule.settling_failure else (),
+        entries=entries_defined_at(at, deployment) if rule.duty == SERVES else (),
     )
 
 

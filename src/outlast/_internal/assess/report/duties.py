@@ -63,6 +63,8 @@ def state_text(cell: HostDuty) -> str:
         return "yes" if cell.downtime_s is None else seconds(cell.downtime_s)
     if cell.state == "failed":
         return "accepted" if cell.is_accepted else "FAIL"
+    if cell.never_worked:
+        return "accepted" if cell.is_accepted else "unusable"
     return "untested"
 
 
@@ -136,11 +138,13 @@ def without_duty_reasons(summary: str, coverage: Sequence[HostDuty]) -> str:
 def duty_counts(coverage: Sequence[HostDuty]) -> str:
     """Return a sentence that counts the duties by their state, or "" if there are none."""
     failed = [cell for cell in coverage if cell.state == "failed"]
-    untested = [cell for cell in coverage if cell.state == "untested"]
+    untested = [cell for cell in coverage if cell.state == "untested" and not cell.never_worked]
+    unusable = [cell for cell in coverage if cell.state == "untested" and cell.never_worked]
     numbers = {
         "proved": sum(cell.state == "proved" for cell in coverage),
         "failed": sum(not cell.is_accepted for cell in failed),
-        "accepted": sum(cell.is_accepted for cell in failed),
+        "unusable": sum(not cell.is_accepted for cell in unusable),
+        "accepted": sum(cell.is_accepted for cell in (*failed, *unusable)),
         "untested": sum(cell.is_testable for cell in untested),
         "could not be tested": sum(not cell.is_testable for cell in untested),
     }

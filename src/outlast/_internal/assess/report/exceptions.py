@@ -18,7 +18,13 @@ from outlast._internal.results.history.assessment import (
     TestedFailure,
     accepted_names,
 )
-from outlast._internal.results.history.coverage import TOUR, is_tour_step, open_duties, risks_only_downtime
+from outlast._internal.results.history.coverage import (
+    TOUR,
+    is_tour_step,
+    open_duties,
+    risks_only_downtime,
+    unaccepted_entries,
+)
 
 ACCEPT_WAITS: Final = "To accept the waits, but no data loss or split brain, add"
 _NAMES_CHARS_MAX: Final = 90
@@ -100,8 +106,10 @@ def notes_besides_waits(assessment: Assessment) -> Iterator[str]:
     if passed:
         yield f"You accept {listed(passed)}, which passed in this assessment."
     known = {*tested, TOUR} if any(map(is_tour_step, tested)) else set(tested)
+    known.update(cell.name for cell in assessment.coverage if cell.never_worked or cell.state != "untested")
     if untested := [name for name in accepted if name not in known]:
         yield f"You accept {listed(untested)}, which this assessment did not test."
+    yield from _entry_notes(assessment)
     waits = accepted_names(intended_waits(assessment))
     failed = [failure for name, failure in tested.items() if failure.fails_with and name not in waits]
     # A user who accepts only a failure's downtime has already decided against accepting the rest.
@@ -123,9 +131,22 @@ def notes_besides_waits(assessment: Assessment) -> Iterator[str]:
     yield from _offer_exclusion([failure.name for failure in undecided if failure not in slow])
 
 
+def _entry_notes(assessment: Assessment) -> Iterator[str]:
+    """Yield the notes on ports, databases and logins."""
+    for name in assessment.accepted:
+        states = {cell.state for cell in assessment.coverage if cell.name == name}
+        if states == {"proved"}:
+            yield f"You accept {name}, which worked in this assessment."
+        elif "failed" in states:
+            yield f"--accept {name} does not cover the failure that the tour found there."
+    if names := unaccepted_entries(assessment.coverage, assessment.accepted):
+        yield f"If your clients do not need what never worked, add --accept {','.join(names)}"
+
+
 def _left_unchecked(assessment: Assessment) -> list[TestedFailure]:
     """Return the steps of the tour that cannot pass even if their downtime is accepted."""
-    cut_short = {cell.step for cell in open_duties(assessment.coverage) if not risks_only_downtime(cell.duty)}
+    unreached = [cell for cell in open_duties(assessment.coverage) if not cell.never_worked]
+    cut_short = {cell.step for cell in unreached if not risks_only_downtime(cell.duty)}
     steps = [failure for failure in assessment.tested if is_tour_step(failure.name) and not failure.accepted]
     return [step for step in steps if step.meets_rpo is None or step.name in cut_short]
 

@@ -53,7 +53,7 @@ def _failure_setback(before: TestedFailure, after: TestedFailure) -> str:
 def _duty_setback(before: HostDuty, after: HostDuty) -> str:
     if before.state != "proved":
         return ""
-    if after.state == "failed" or not after.is_testable:
+    if after.state == "failed" or after.never_worked or not after.is_testable:
         return f"{labelled_state(after)}, {after.reason}".rstrip(", .")
     if before.label != after.label:  # a switchover's downtime cannot be compared with a failover's
         return ""

@@ -177,6 +177,10 @@ def _what_happened(finding: AssessedFinding, assessment: Assessment) -> str:
         return "stopped writes until a repair, by design"
     if finding.kind is FindingKind.SLOW_RECOVERY and not finding.outage_ended:
         return "did not recover within the limit"
+    if finding.kind is FindingKind.FEATURE_LOST:
+        unusable = [cell.name for cell in assessment.coverage if cell.never_worked and cell.state == "failed"]
+        if unusable:
+            return f"never let clients use {listed(unusable)}"
     failed = [cell for cell in assessment.coverage if (cell.duty, cell.state) == (TAKES_OVER, "failed")]
     unpromoted = [cell.host for cell in failed if cell.downtime_s is None]  # the others took over too late
     if finding.kind is FindingKind.NO_FAILOVER and unpromoted:

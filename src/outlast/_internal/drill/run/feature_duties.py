@@ -153,11 +153,20 @@ class FeatureDuties:
         return self._failure(replace(state, node=(step.primary or "") if is_primarys else ""), step.when)
 
     async def _broken_from_the_start(self, before: FeatureState, step: _StepEnd) -> HostDuty:
-        """Fail a feature if the lab cannot be the reason: the files require it, or it works on other hosts."""
+        """Fail a feature if the lab cannot be the reason: the files require it, or it works on other hosts.
+
+        Any other entry of the user's files is marked as one that never worked, unless a limit of the lab explains it.
+        """
         at_first = f"at the start, while {self._first_primary} was the primary"
         if entry := self._entries.get(before.name):
             if before.is_required or (await entry.probe()).level:
                 return self._failure(before, at_first)
+            if before.lab_limit:
+                reason = f"the lab cannot use it, because {before.lab_limit}: {before.detail}"
+                return replace(_duty(before, reason), is_testable=False)
+            if entry.name:
+                reason = f"{before.name} did not work before or after the faults: {before.detail}"
+                return replace(_duty(before, reason), name=entry.name, never_worked=True)
         elif before.node and step.primary not in self._visited:
             (state,) = await self._features.recheck_features([before], now_ns())
             if state.level:

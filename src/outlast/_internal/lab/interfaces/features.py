@@ -29,6 +29,7 @@ class ClientEntry:
         culprit: Returns the host to blame if the entry does not work now, or "".
         route: A key that is equal for the entries that connect in the same way. They share their samples.
         follows_writes: Whether the entry has the workload's address, so that the proxy for the writes must serve it.
+        name: The name that ``--accept`` takes, or "" if the entry does not come from the user's files.
     """
 
     kind: FeatureKind
@@ -39,6 +40,7 @@ class ClientEntry:
     culprit: Callable[[], Awaitable[str]] = _no_host
     route: str = ""
     follows_writes: bool = False
+    name: str = ""
 
     def can_serve_without(self, affected: Collection[str], spec: ClusterSpec) -> bool:
         """Return whether the entry should still work while the ``affected`` members are down.

@@ -64,6 +64,9 @@ class HostDuty:
         step: The step of the tour that decided the state, as ``--only`` and ``--accept`` take it.
         is_testable: False if no step can test the duty here. It then does not prevent a pass.
         is_accepted: Whether a failure is tolerated, because of ``--accept`` or as a remaining risk.
+        name: The name by which ``--accept`` takes a port, a database or a login that the files offer, or "".
+        never_worked: Whether that entry was tried before and after the faults, always in vain. Its failover is then
+            untested. The duty has failed if the review predicted this.
     """
 
     host: str
@@ -75,11 +78,13 @@ class HostDuty:
     step: str = ""
     is_testable: bool = True
     is_accepted: bool = False
+    name: str = ""
+    never_worked: bool = False
 
     @property
     def is_decided(self) -> bool:
         """Whether another run of the same step has nothing to add."""
-        return self.state != "untested" or not self.is_testable
+        return self.state != "untested" or not self.is_testable or self.never_worked
 
 
 def is_tour_step(name: str) -> bool:
@@ -91,6 +96,11 @@ def open_duties(coverage: Iterable[HostDuty]) -> list[HostDuty]:
     return [
         duty for duty in coverage if duty.state == "untested" and duty.is_testable and not duty.is_accepted
     ]
+
+
+def unaccepted_entries(duties: Iterable[HostDuty], accepted: Sequence[str]) -> list[str]:
+    """Return the names of the ports, databases and logins that never worked, and that ``accepted`` lacks."""
+    return sorted({duty.name for duty in duties if duty.never_worked}.difference(accepted))
 
 
 def undecided_duties(planned: Iterable[HostDuty], results: Sequence[HostDuty]) -> list[HostDuty]:

@@ -39,6 +39,18 @@ def feature_name(kind: FeatureKind, subject: str) -> str:
     return f"the {kind.replace('-', ' ')} {subject}"
 
 
+def entry_name(kind: FeatureKind, subject: str) -> str:
+    """Return the name by which ``--accept`` takes a port, a database or a login. A port's name has no address."""
+    if kind in (FeatureKind.PORT, FeatureKind.READ_PORT):
+        return f"{FeatureKind.PORT}-{subject.rpartition(':')[2]}"
+    return f"{kind}-{subject}"
+
+
+def is_entry_name(name: str) -> bool:
+    """Return whether a name has the form that ``entry_name`` returns."""
+    return name.partition("-")[0] in (FeatureKind.PORT, FeatureKind.DATABASE, FeatureKind.LOGIN)
+
+
 def duty_of(kind: FeatureKind, name: str) -> str:
     """Return a feature's duty in the matrix of hosts and duties."""
     if kind in SLOT_KINDS:
@@ -65,6 +77,7 @@ class FeatureState:
         position: For a managed logical slot that has no consumer, the slot's WAL position, which must not move
             because nothing reads from the slot. Otherwise "".
         is_required: Whether the user's files promise this broken feature, and no limit of the lab explains its state.
+        lab_limit: What the lab lacks to use this broken port, database or login, or "".
     """
 
     kind: FeatureKind
@@ -77,6 +90,7 @@ class FeatureState:
     node: str = ""
     position: str = ""
     is_required: bool = False
+    lab_limit: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -33,6 +33,7 @@ class ReviewItem:
         settled_by: The failure that confirms or refutes the predicted outage, or "".
         duty: The duty that is predicted to fail, if that failure is the tour.
         hosts: The hosts that the prediction is about, as far as they are known.
+        entries: The ports and databases that are predicted not to work, by the names of their duties.
         outcome: What an assessment's run of that failure showed, or "".
     """
 
@@ -51,6 +52,7 @@ class ReviewItem:
     duty: str = ""
     hosts: tuple[str, ...] = field(default=(), compare=False)
     outcome: Literal["", "confirmed", "refuted"] = ""
+    entries: tuple[str, ...] = field(default=(), compare=False)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

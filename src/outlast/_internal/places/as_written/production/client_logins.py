@@ -155,6 +155,7 @@ class ClientLogins:
             return replace(entry, obstacle=f"your servers have no role {user}")
         if database != self._spec.database and lacks_database(self._stack, database):
             return replace(entry, obstacle=f"your servers have no database {database}")
+        entry = replace(entry, lab_limit=self._password_limit(line) or self._group_limit(user))
         is_listed = any(user in secrets for secrets in self._secrets.values())
         usable = [rule for rule in rules if rule.method in PASSWORD_METHODS]
         if rules and not usable:
@@ -179,6 +180,24 @@ class ClientLogins:
                 entry, obstacle=f"pg_hba admits it only from {usable[0].address}, where the lab has no client"
             )
         return self._through(entry, line)
+
+    def _password_limit(self, line: PooledDatabase | None) -> str:
+        """Return why PgBouncer cannot log in to a lab's server as the role that ``line`` names, or ""."""
+        if line is None or line.options.get("user") in (None, self._spec.user, *self.passwords):
+            return ""
+        ports = {node.port for node in self._deployment.nodes}
+        ports.update(offer.port for offer in haproxy_ports(self._stack))
+        if line.port not in ports:
+            return ""  # no password would help
+        return f"the files have no plain-text password for {line.options['user']}"
+
+    def _group_limit(self, user: str) -> str:
+        """Return a reason if pg_hba can admit a role only through a group, or ""."""
+        admitted = {name for rule in self._rules for name in rule.users}
+        has_groups = any(name.startswith("+") for name in admitted)
+        if has_groups and user != self._spec.user and admitted.isdisjoint((user, "all")):
+            return f"the files do not show which groups {user} belongs to"
+        return ""
 
     def _servers(self) -> dict[str, str]:
         """Return the options with which a client finds the primary without a proxy."""
@@ -213,6 +232,7 @@ class ClientLogins:
                     options=entry.options,
                     suspects=entry.suspects,
                     is_open=False,
+                    lab_limit=entry.lab_limit,
                 )
         return replace(entry, writes=not line.is_named_for_reads)
 

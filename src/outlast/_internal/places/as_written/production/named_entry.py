@@ -21,6 +21,7 @@ class NamedEntry:
         is_open: Whether the files let every client through to a server, so that the lab cannot explain a dead port.
         suspects: The hosts whose files disagree with the others' about this entry.
         obstacle: Why a lab cannot test the entry, or "".
+        lab_limit: What the lab lacks that the entry may need, or "". It is tried, but excused if it never works.
     """
 
     kind: FeatureKind
@@ -33,6 +34,7 @@ class NamedEntry:
     is_open: bool = False
     suspects: Sequence[str] = ()
     obstacle: str = ""
+    lab_limit: str = ""
 
     @property
     def name(self) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import math
+import re
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from typing import Final, cast
@@ -23,11 +24,16 @@ from outlast._internal.places.as_written.production.named_entry import NamedEntr
 from outlast._internal.places.as_written.running.control import HostControl
 from outlast._internal.postgres.features import entry_probe
 from outlast._internal.postgres.features.entries import entry_state
-from outlast._internal.results.history.features import FeatureKind, FeatureState
+from outlast._internal.results.history.features import FeatureKind, FeatureState, entry_name
 
 TIMEOUT_S: Final = 10.0
 CONNECT_TIMEOUT_S: Final = 2.0
 _PORTS: Final = (FeatureKind.PORT, FeatureKind.READ_PORT)
+_LACKING_METHOD: Final = re.compile(
+    r"(LDAP|PAM|RADIUS|GSSAPI|SSPI|Ident|certificate) authentication failed"
+    r"|requires a valid client certificate|GSSAPI (continuation error|security context)"
+)
+"""Matches a refusal that only a certificate, or a service outside the lab, could prevent."""
 
 
 def probed_entries(
@@ -52,8 +58,17 @@ def probed_entries(
             culprit=probe.culprit,
             route=probe.dsn,
             follows_writes=options["hostaddr"] == conninfo_to_dict(workload_dsn)["hostaddr"],
+            name=entry_name(entry.kind, entry.subject),
         )
     return entries
+
+
+def probed_state(entry: NamedEntry, error: str) -> FeatureState:
+    """Return the state of an entry, given the error of a query through it, or ""."""
+    state = entry_state(entry.kind, entry.name, error)
+    if _LACKING_METHOD.search(error):
+        return replace(state, lab_limit="the lab's clients lack its method of authentication")
+    return replace(state, lab_limit=entry.lab_limit)
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,12 +114,11 @@ class _EntryProbe:
         try:
             done = await client.run(program, timeout_s=scaled(TIMEOUT_S))
         except TimeoutError:
-            return entry_state(entry.kind, entry.name, f"no answer within {scaled(TIMEOUT_S):.0f} s"), 0
+            return probed_state(entry, f"no answer within {scaled(TIMEOUT_S):.0f} s"), 0
         if done.code:
             raise ClusterError(f"cannot probe {entry.name}: {done.stderr.strip()[-200:]}")
         standbys, error, is_dead = json.loads(done.stdout)
         if entry.writes and standbys:
-            error, is_dead = "it leads to a standby, which refuses writes", True
-        return replace(
-            entry_state(entry.kind, entry.name, error), is_required=entry.is_open and is_dead
-        ), standbys
+            state = entry_state(entry.kind, entry.name, "it leads to a standby, which refuses writes")
+            return replace(state, is_required=entry.is_open), standbys
+        return replace(probed_state(entry, error), is_required=entry.is_open and is_dead), standbys
