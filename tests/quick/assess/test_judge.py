@@ -12,6 +12,7 @@ from outlast._internal.assess.cases import Attempt, Proof
 from outlast._internal.assess.coverage import coverage_of
 from outlast._internal.assess.experiment import Experiment
 from outlast._internal.assess.lab_place import LabPlace
+from outlast._internal.assess.place import ExcludedFailure
 from outlast._internal.assess.plan import RunnablePlan
 from outlast._internal.assess.reading.run import read_outcome
 from outlast._internal.assess.record import FinishedRun, TrialKey, open_journal
@@ -29,10 +30,12 @@ from outlast._internal.assess.verdict import judge_assessment
 from outlast._internal.base.config import load_cluster
 from outlast._internal.base.config.loader import stored_drill
 from outlast._internal.base.errors import HistoryError
+from outlast._internal.base.lab_differences import SIMULATED_OPERATOR
 from outlast._internal.experiments.campaigns.outcome import RunEnd
 from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.results.history.assessment import FindingKind, RecoveryObjectives
 from outlast._internal.results.history.coverage import HostDuty
+from outlast._internal.results.history.review import ReviewItem
 
 STEP = "tour-a-to-b"
 TOOK_OVER = HostDuty("b", "takes over", "proved")
@@ -207,6 +210,85 @@ def test_a_step_that_leaves_a_duty_out_has_no_verdict():
     assert partial.outcome.gap == "the step did not show that a rejoins (1 of 1 duty proved)"
     assert verdict(run([TOOK_OVER, HostDuty("a", "rejoins", is_testable=False)])) == "pass"
     assert verdict(run([TOOK_OVER, REJOINED, HostDuty("cluster", "archives")])) == "unknown"
+
+
+def test_an_untested_duty_says_why():
+    assert matrix()["rejoins"].reason == "its step has not run"
+    assert matrix(run([NO_TAKEOVER]))["rejoins"].reason == "its step ended at an earlier failure"
+    assert matrix(error(), run(acked=0))["rejoins"].reason == "no write was acknowledged"
+
+
+@pytest.mark.parametrize(
+    ("duties", "accepted", "expected"),
+    [
+        ([NO_ROUTE, TOOK_OVER, REJOINED], f"{STEP}:downtime", "pass"),
+        ([NO_ROUTE, REJOINED], f"{STEP}:downtime", "unknown"),
+        ([NO_ROUTE, TOOK_OVER], f"{STEP}:downtime", "unknown"),
+        ([NO_ROUTE, NO_REJOIN], f"{STEP}:downtime", "fail"),
+        ([NO_ROUTE], STEP, "pass"),
+    ],
+)
+def test_accepted_downtime_excuses_neither_an_untried_takeover_nor_a_rejoin(duties, accepted, expected):
+    assert verdict(run(duties), accepted=(accepted,)) == expected
+    cells = matrix(run(duties), accepted=(accepted,)).values()
+    assert {cell.is_accepted for cell in cells if cell.state == "failed"} == {expected != "fail"}
+    assert not any(cell.is_accepted for cell in cells if cell.state == "proved")
+
+
+def judge_with(*records, cut_short="", **changes):
+    """Return the verdict, that on the selected failures, and the reasons, for a plan with other fields."""
+    state = state_of(*records)
+    judged = judge_assessment(replace(state.plan, **changes), state.cases, cut_short=cut_short)
+    return judged.value, judged.selected, *judged.reasons
+
+
+def test_every_verdict_but_a_pass_has_its_reason():
+    mistake = ReviewItem(file="patroni.yml", line=1, severity="error", summary="ttl is too short")
+    on_server = replace(run(), outcome=replace(run().outcome, store="runs/1", server_review=(mistake,)))
+    slot = HostDuty("cluster", "slot s carries on")
+    assert judge_with(run()) == ("pass", None)
+    assert judge_with(run(lost=1)) == ("fail", None, f"{STEP} missed your objectives")
+    assert judge_with(run(), review=(mistake,)) == ("fail", None, "the review found 1 error in your files")
+    assert judge_with(on_server, run()) == ("fail", None, "the review found 1 error on the tested servers")
+    assert judge_with(run([TOOK_OVER])) == ("unknown", None, "1 of 1 failure had no conclusive run")
+    assert judge_with(cut_short="killed") == (
+        "unknown",
+        None,
+        "killed",
+        "no failure was tested on a real cluster",
+    )
+    assert judge_with(run(), refused=("b",)) == ("unknown", None, "1 failure cannot be tested here")
+    assert judge_with(run(), feature_duties=(slot,))[2] == "the tour did not prove cluster: slot s carries on"
+
+
+def test_a_shortened_list_has_a_verdict_only_on_what_ran():
+    other = replace(experiment().failure, duties=(HostDuty("c", "follows"),))
+    excluded = ExcludedFailure(other, "it is not allowed", shortens_list=True)
+    assert judge_with(run(), not_selected=(other,)) == ("unknown", "pass", "--only leaves out 1 failure")
+    assert judge_with(run(), excluded=(excluded,)) == ("unknown", "pass", "the list lacks 1 excluded failure")
+    assert judge_with(run(), excluded=(replace(excluded, shortens_list=False),)) == ("pass", None)
+    assert judge_with(run(lost=1), not_selected=(other,))[:2] == ("fail", "fail")
+    state = state_of(run())
+    for changes, reason in (
+        ({"not_selected": (other,)}, "--only left its step out"),
+        ({"excluded": (excluded,)}, "it is not allowed"),
+        ({"feature_duties": other.duties}, "no step of the tour has probed it"),
+    ):
+        assert coverage_of(replace(state.plan, **changes), state.cases)[2:] == (
+            HostDuty("c", "follows", reason=reason),
+        )
+
+
+def test_a_slot_belongs_to_the_host_that_lost_it():
+    blamed = replace(NO_SLOT, host="b")
+    state = state_of(run([blamed]), run([replace(NO_SLOT, state="proved")]))
+    assert [cell for cell in coverage_of(state.plan, state.cases) if cell.duty == NO_SLOT.duty] == [blamed]
+
+
+def test_a_lab_that_is_not_the_users_cluster_cannot_pass():
+    operated = experiment(assumes=SIMULATED_OPERATOR)
+    assert judge_with(run(), experiments=(operated,))[2].startswith("this cluster has no automatic failover")
+    assert judge_with(run(), spec=load_cluster("managed"))[2].startswith("this cluster only imitates")
 
 
 def test_the_matrix_keeps_a_failed_duty_beside_its_proof():
