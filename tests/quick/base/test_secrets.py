@@ -306,3 +306,9 @@ def test_process_names_have_no_arguments_and_still_differ_by_role(tmp_path):
     assert name_of(sys.executable, "shop.py", SECRET) == f"{python} shop.py"
     assert name_of(sys.executable, "-m", "shop", SECRET) == f"{python} -m shop"
     assert name_of("cat", SECRET, "-") == "cat"
+
+
+def test_the_checksum_of_a_clusters_files_is_kept_but_a_digest_login_is_hidden() -> None:
+    cluster = {"stack": {"digest": "7231be43"}}
+    assert redacted_value(cluster) == cluster
+    assert redacted_value({"digest": "patroni:7231be43"}) == {"digest": "REDACTED"}

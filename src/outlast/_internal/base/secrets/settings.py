@@ -79,6 +79,8 @@ def secret_part(source: SourceText, name: str, place: SecretPlace) -> SecretPlac
         return place
     if kind is NameKind.PUBLIC or values.is_ordinary(value):
         return None
+    if name == "digest" and re.fullmatch(r"[0-9a-f]{8}", value):
+        return None  # the checksum in stack.digest, without which a stored drill cannot be repeated
     if kind is NameKind.SECRET:
         return place
     if password := source.after_user(place):
