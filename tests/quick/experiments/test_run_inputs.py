@@ -73,3 +73,14 @@ def test_a_remote_run_never_falls_back_on_a_file_of_its_machine(
 def test_the_assessment_of_a_program_stays_local(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["assess", "--executor", "dask://", "--", "sleep", "9"]) == 64
     assert "cannot be combined with a program" in capsys.readouterr().err
+
+
+def test_an_assessment_refuses_too_much_data_while_it_plans(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(run_inputs, "SENT_BYTES_MAX", 1)
+    rows = tmp_path / "rows.sql"
+    rows.write_text("SELECT 1;")
+    options = ["--set", f"data={rows}", "--executor", "dask://127.0.0.1:1", "--dry-run"]
+    assert run(["assess", "streaming", *options]) == 64
+    assert "cannot send more than" in capsys.readouterr().err

@@ -18,7 +18,7 @@ from outlast._internal.assess.outline import outline_of
 from outlast._internal.assess.place import (
     AssessedPlace,
 )
-from outlast._internal.assess.plan import RunnablePlan, plan_of, spec_to_run
+from outlast._internal.assess.plan import RunnablePlan, list_feature_duties, plan_of, spec_to_run
 from outlast._internal.assess.planning.arguments import AssessArguments
 from outlast._internal.assess.planning.files import read_cluster
 from outlast._internal.assess.planning.hints import other_ways
@@ -36,7 +36,12 @@ from outlast._internal.base.config import ClusterSpec
 from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.base.lab_differences import decisive_summary
 from outlast._internal.base.wording import plural
-from outlast._internal.experiments.campaigns.executor_choice import LOCAL, executors, scheduler_address
+from outlast._internal.experiments.campaigns.executor_choice import (
+    LOCAL,
+    check_can_run,
+    executors,
+    scheduler_address,
+)
 from outlast._internal.lab.clusters.lifecycle import check_spec
 from outlast._internal.lab.hosts.state import new_run_folder
 from outlast._internal.lab.interfaces.assessment import FailureMode
@@ -119,7 +124,7 @@ class Planner:
             program = None
         spec = spec_to_run(subject.spec)
         check_spec(spec)
-        self._check_names(place.failures(spec))
+        self._check_names(spec, place.failures(spec))
         self._narrow_to_last_failed(place, spec)
         request = replace(self._request(subject, place), review=review, program=program)
         if arguments.executor == LOCAL:
@@ -131,6 +136,7 @@ class Planner:
             executor = local_labs(spec, arguments.jobs)
         else:
             scheduler_address(arguments.executor)
+            check_can_run(arguments.executor, spec)
             executor = executors(arguments.executor, arguments.jobs)
         if not arguments.dry_run:
             place.executor_for = await self._opened.enter_async_context(executor)
@@ -152,9 +158,10 @@ class Planner:
                 error.hint = "\nor, ".join(filter(None, [error.hint, *steps])) or None
             raise
 
-    def _check_names(self, failures: Sequence[FailureMode]) -> None:
+    def _check_names(self, spec: ClusterSpec, failures: Sequence[FailureMode]) -> None:
         """Check the names of failures early, so that the user learns of a typo before a download."""
-        self._selection.check_names(failures)
+        duties = list_feature_duties(spec, failures) if self._selection.accepted else ()
+        self._selection.check_names(failures, duties)
         for name in sorted(set(self._selection.skipped) - {failure.drill.name for failure in failures}):
             self._listener.warn(f"--skip {name} names none of this cluster's standard failures")
 
