@@ -3,7 +3,6 @@
 import json
 import os
 import subprocess
-import time
 from types import SimpleNamespace
 
 import pytest
@@ -17,7 +16,8 @@ from outlast._internal.results.history.programs import Invariant
 
 
 def test_only_a_process_that_wants_a_cpu_waits_for_one():
-    scripts = ["echo; read line", *["echo; while :; do :; done"] * 2]
+    work = "echo; read n; while [ $n -gt 0 ]; do n=$((n - 1)); done; echo; read line"
+    scripts = ["echo; read line", work, work]
     processes = [
         subprocess.Popen(["sh", "-c", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         for script in scripts
@@ -32,13 +32,16 @@ def test_only_a_process_that_wants_a_cpu_waits_for_one():
             process.stdout.readline()
             os.sched_setaffinity(process.pid, {min(os.sched_getaffinity(0))})
         waits_s()
-        time.sleep(0.6)
+        for process in processes[1:]:
+            os.write(process.stdin.fileno(), b"100000\n")
+        for process in processes[1:]:
+            process.stdout.readline()
         hung_s, *busy_s = waits_s()
     finally:
         for process in processes:
             process.kill()
             process.communicate()
-    assert hung_s < 0.2 < min(busy_s)
+    assert hung_s < min(busy_s)
     assert waits_s() == [0, 0, 0]
 
 

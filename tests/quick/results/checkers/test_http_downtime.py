@@ -117,3 +117,23 @@ def test_waits_for_a_cpu_excuse_only_timeouts_among_slow_answers(history_of, aft
     state = SteadyState(ns(0), cpu_waits=(cpu_wait_share,) * 30)
     history = replace(history, programs=(replace(history.programs[0], steady_state=state),))
     assert checked(history).verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("second", "cpu_wait_share", "conflicts", "verdict"),
+    [
+        ("....e.....", 0.8, 1, "invalid"),
+        ("....e.....", 0.2, 1, "fail"),
+        ("..e..e..e.", 0.8, 1, "fail"),
+        ("eeeeeeeeee", 0.8, 10, "fail"),
+    ],
+    ids=["starved", "not starved", "more errors than conflicts", "nothing works"],
+)
+def test_each_conflict_of_a_starved_program_excuses_one_error(
+    history_of, second, cpu_wait_share, conflicts, verdict
+):
+    history = history_of(BEFORE + DOWN + second * 20)
+    conflicts_ns = tuple(ns(at_s) for at_s in range(11, 31) for _ in range(conflicts))
+    state = SteadyState(ns(0), cpu_waits=(cpu_wait_share,) * 30, conflicts_ns=conflicts_ns)
+    history = replace(history, programs=(replace(history.programs[0], steady_state=state),))
+    assert checked(history).verdict == verdict

@@ -21,7 +21,7 @@ from outlast._internal.postgres.application.control.observation import ControlOb
 from outlast._internal.postgres.application.growing_files import GrowingFiles
 from outlast._internal.postgres.application.process_samples import ProcessSample
 from outlast._internal.postgres.application.process_work import SETTLED_NS, ProcessWork
-from outlast._internal.postgres.application.server_errors import ServerErrors, kind_of
+from outlast._internal.postgres.application.server_errors import CONFLICT, ServerErrors, kind_of
 from outlast._internal.postgres.application.server_samples import INTERVAL_S, ServerSampler
 from outlast._internal.postgres.application.watch import CommitWatch
 from outlast._internal.results.checkers.programs.steady_state import Rhythm, is_stuck, rhythm_of
@@ -39,6 +39,7 @@ _START_UP_NS: Final = 2 * NS_PER_S
 _RECORDED_WAIT_NS: Final = 2 * NS_PER_S
 _RECENT_NS: Final = 120 * NS_PER_S
 _REFRESH_NS: Final = NS_PER_S // 4
+_CONFLICTS_MAX: Final = 10_000
 
 
 class ActivityWatch:
@@ -71,6 +72,7 @@ class ActivityWatch:
         self._connections: list[tuple[int, int]] = []
         self._work = ProcessWork(watch.trace)
         self._errors = ServerErrors()
+        self._conflicts_ns: list[int] = []
         self._waits: list[SocketWait] = []
         self._open_waits: dict[int, SocketWait] = {}
         self._drivers: set[str] = set()
@@ -97,10 +99,15 @@ class ActivityWatch:
                 if node.name in self._cluster.lab.hosts:  # the drill may be removing the node
                     logs = log_files(self._cluster, node.name).values()
                     for message, count in Counter(self._errors.read(node.name, logs, at_ns)).items():
-                        redacted = redacted_log(message, self._secrets)
-                        self._trace.count(MeasureKind.ERRORS, kind_of(redacted), at_ns, count, redacted)
+                        self._note_error(message, count, at_ns)
             self._read()
             await asyncio.sleep(INTERVAL_S)
+
+    def _note_error(self, message: str, count: int, at_ns: int) -> None:
+        redacted = redacted_log(message, self._secrets)
+        self._trace.count(MeasureKind.ERRORS, kind_of(redacted), at_ns, count, redacted)
+        if CONFLICT.search(message) and len(self._conflicts_ns) < _CONFLICTS_MAX:
+            self._conflicts_ns += [at_ns] * count
 
     async def note_address_holders(self) -> None:
         """Record which host has each address that the program uses, before a fault moves a virtual one."""
@@ -174,6 +181,7 @@ class ActivityWatch:
             tuple(self._new_errors(fault_ns, rhythms)),
             tuple(host for host in hosts if _PROXIES.intersection(process_names(self._cluster, host))),
             self.cpu_waits(),
+            tuple(self._conflicts_ns),
         )
 
     def cpu_waits(self) -> tuple[float, ...]:

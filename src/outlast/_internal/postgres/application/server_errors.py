@@ -35,6 +35,8 @@ _DUE_TO_LOAD: Final = re.compile(
     r"|invalid input|out of range|division by zero|value too long"
 )
 """Matches the errors that a correct program can get at any time, depending on its data and its timing."""
+CONFLICT: Final = re.compile(r"deadlock detected|could not serialize|could not obtain lock|duplicate key")
+"""Matches the errors with which a server refuses one of two transactions that overlap."""
 
 
 def errors_in(log: str) -> Iterator[str]:

@@ -94,6 +94,7 @@ class SteadyState:
         drivers: The drivers and pools that the program's processes were seen to use.
         proxy_hosts: The hosts that run a proxy or a pooler.
         cpu_waits: The share of each second from ``since_ns`` on that the program lost by waiting for a CPU.
+        conflicts_ns: When each deadlock, duplicate key or similar conflict was read from a server's log.
     """
 
     since_ns: int
@@ -104,6 +105,7 @@ class SteadyState:
     errors: tuple[ErrorSeries, ...] = ()
     proxy_hosts: tuple[str, ...] = ()
     cpu_waits: tuple[float, ...] = ()
+    conflicts_ns: tuple[int, ...] = ()
 
     def cpu_wait_share(self, start_ns: int, end_ns: int) -> float:
         """Return the share of a period that the program lost by waiting for a CPU, or 0 if that is unknown."""

@@ -60,8 +60,8 @@ class PeriodComparison:
             for line, pair in self._of_kind(MeasureKind.OUTPUT).items()
         )
         waits = MeasurePair(own.cpu_wait_shares(), control.cpu_wait_shares(), ages)
-        table_use = [*self._of_kind(MeasureKind.READS).values(), *self._of_kind(MeasureKind.WRITES).values()]
-        self.starvation = Starvation(waits, table_use)
+        table_use = self._of_kind(MeasureKind.WRITES) or self._of_kind(MeasureKind.READS)
+        self.starvation = Starvation(waits, list(table_use.values()))
         self.deviations = {measure: found for measure in self._pairs if (found := self._weigh(*measure))}
 
     def _weigh(self, kind: MeasureKind, name: str) -> Deviation | None:

@@ -11,15 +11,13 @@ from collections.abc import Sequence
 from typing import Final
 
 from outlast._internal.postgres.application.control.tolerance import Deviation, MeasurePair
+from outlast._internal.postgres.application.server_errors import CONFLICT
 from outlast._internal.results.history.comparison import STARVED_SHARE, MeasureKind
 
 _RATES: Final = (MeasureKind.WRITES, MeasureKind.QUERIES, MeasureKind.RESPONSES)
 _BACKLOGS: Final = (MeasureKind.ROWS, MeasureKind.SESSIONS)
 _MESSAGES: Final = (MeasureKind.OUTPUT, MeasureKind.ERRORS)
-_LATENESS: Final = re.compile(
-    r"timeout|timed out|deadline|cancel|\bslow|broken ?pipe"
-    r"|deadlock|could not serialize|could not obtain lock|duplicate key"
-)
+_LATENESS: Final = re.compile(rf"timeout|timed out|deadline|cancel|\bslow|broken ?pipe|{CONFLICT.pattern}")
 """Matches the messages about work that took too long, or that was refused because it overlapped with later work."""
 _SLOWDOWN_MIN: Final = 1.1
 """A smaller slowdown is within the tolerance of every rate already."""
@@ -41,7 +39,7 @@ class Starvation:
     """The waits for a CPU in the compared period.
 
     Args:
-        table_use: The reads and writes of each table, as the servers counted them.
+        table_use: The writes to each table or, if there are none, the reads, whose count depends on query plans.
 
     Attributes:
         share: The share of the time that the faulted run waited.

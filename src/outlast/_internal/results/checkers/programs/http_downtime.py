@@ -14,7 +14,7 @@ from outlast._internal.results.checkers.base import Finding, Verdict, worst
 from outlast._internal.results.checkers.programs.control import with_comparison
 from outlast._internal.results.checkers.programs.downtime import ProgramOutage
 from outlast._internal.results.checkers.programs.requests import record_of
-from outlast._internal.results.checkers.programs.starvation import invalidate_as_starved, starved_timeouts
+from outlast._internal.results.checkers.programs.starvation import invalidate_as_starved, starved_requests
 from outlast._internal.results.history.history import History
 from outlast._internal.results.history.http import (
     STREAK_MIN,
@@ -56,13 +56,13 @@ class ServiceOutage(ProgramOutage):
         finding = self._compared_downtime(history, deadline)
         if finding.verdict is not Verdict.FAIL:
             return finding
-        is_starved = starved_timeouts(history.ops, record_of(history, self.workload))
+        is_starved = starved_requests(history.ops, record_of(history, self.workload))
         if not is_starved.any():
             return finding
         if self._compared_downtime(_as_answered(history, is_starved), deadline).verdict is Verdict.FAIL:
             return finding
         requests = plural(int(is_starved.sum()), "request")
-        return invalidate_as_starved(finding, f"{requests} timed out while your program waited for a CPU")
+        return invalidate_as_starved(finding, f"{requests} timed out or conflicted for lack of a CPU")
 
     def _compared_downtime(self, history: History, deadline: int) -> Finding:
         return with_comparison(self._downtime(history, deadline), history, record_of(history, self.workload))

@@ -1,21 +1,27 @@
-"""Finds the requests that timed out for lack of a CPU, and marks a check that such waits have spoiled."""
+"""Finds the requests that failed for lack of a CPU, and marks a check that such waits have spoiled."""
 
 from __future__ import annotations
 
+from bisect import bisect_right
+from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
 
 import numpy as np
 
+from outlast._internal.base.units import NS_PER_S
 from outlast._internal.results.checkers.base import Finding, Verdict
 from outlast._internal.results.checkers.overload import TOO_BUSY
 from outlast._internal.results.history.comparison import STARVED_SHARE
 from outlast._internal.results.history.http import TIMEOUT, requests_to
-from outlast._internal.results.history.op import Mask, Ops, Outcome
+from outlast._internal.results.history.op import I64, NEVER, Mask, Ops, Outcome
 from outlast._internal.results.history.programs import ProgramRecord
+from outlast._internal.results.history.steady_state import SteadyState
 
 _SLOW_SHARE: Final = 0.25
 """An answer is slow if it took this share of the timeout."""
+_LOG_DELAY_NS: Final = 3 * NS_PER_S
+"""How long an error may take to be read from a server's log."""
 
 
 def invalidate_as_starved(finding: Finding, measured: str) -> Finding:
@@ -23,25 +29,49 @@ def invalidate_as_starved(finding: Finding, measured: str) -> Finding:
     return replace(finding, verdict=Verdict.INVALID, summary=summary, obstacle="overload", cause=None)
 
 
-def starved_timeouts(ops: Ops, record: ProgramRecord) -> Mask:
-    """Return the mask of the requests that timed out while the program mostly waited for a CPU.
-
-    The same URL must have given slow answers meanwhile. If it gave none, or quick ones, the request met something
-    that hangs.
-    """
+def starved_requests(ops: Ops, record: ProgramRecord) -> Mask:
+    """Return the mask of the requests that timed out or met a conflict while the program mostly waited for a CPU."""
     is_starved = np.zeros(len(ops), np.bool_)
-    if record.steady_state is None:
+    state = record.steady_state
+    if state is None:
         return is_starved
     took_ns = ops.complete_ns - ops.invoke_ns
+    rejected = []
     for key in range(len(record.requests)):
-        sent = requests_to(ops, record.workload, key)
-        answered = sent[ops.outcome_is(Outcome.OK)[sent]]
-        answered = answered[np.argsort(ops.complete_ns[answered])]
-        answered_ns = ops.complete_ns[answered]
-        for request in sent[ops.error_is(TIMEOUT)[sent]]:
-            period_ns = int(ops.invoke_ns[request]), int(ops.complete_ns[request])
-            first, last = np.searchsorted(answered_ns, period_ns)
-            if first < last and record.steady_state.cpu_wait_share(*period_ns) > STARVED_SHARE:
-                usual_ns = np.median(took_ns[answered[first:last]])
-                is_starved[request] = usual_ns > _SLOW_SHARE * took_ns[request]
+        for request, answers in _failed_among_answers(ops, requests_to(ops, record.workload, key), state):
+            error = ops.error_text(request) or ""
+            if error == TIMEOUT:
+                # If the other answers were quick, this request met something that hangs.
+                is_starved[request] = np.median(took_ns[answers]) > _SLOW_SHARE * took_ns[request]
+            elif error.startswith("HTTP"):
+                rejected.append(request)
+    is_starved[_match_conflicts(ops, rejected, state)] = True
     return is_starved
+
+
+def _failed_among_answers(ops: Ops, sent: I64, state: SteadyState) -> Iterator[tuple[int, I64]]:
+    """Yield each request that failed while the program was starved but its URL still worked, with those answers."""
+    is_ok = ops.outcome_is(Outcome.OK)[sent]
+    answered = sent[is_ok]
+    answered = answered[np.argsort(ops.complete_ns[answered])]
+    answered_ns = ops.complete_ns[answered]
+    for request in sent[~is_ok & (ops.complete_ns[sent] != NEVER)].tolist():
+        period_ns = int(ops.invoke_ns[request]) - NS_PER_S, int(ops.complete_ns[request])
+        first, last = np.searchsorted(answered_ns, period_ns)
+        if first < last and state.cpu_wait_share(*period_ns) > STARVED_SHARE:
+            yield request, answered[first:last]
+
+
+def _match_conflicts(ops: Ops, requests: list[int], state: SteadyState) -> list[int]:
+    """Return the requests during which a server logged a conflict. Each conflict accounts for only one.
+
+    Slow requests overlap, so they conflict where quick ones would not.
+    """
+    unmatched_ns = list(state.conflicts_ns)
+    matched = []
+    for request in sorted(requests, reverse=True):
+        latest = bisect_right(unmatched_ns, ops.complete_ns[request] + _LOG_DELAY_NS) - 1
+        if latest >= 0 and unmatched_ns[latest] >= ops.invoke_ns[request]:
+            del unmatched_ns[latest]
+            matched.append(request)
+    return matched
