@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Final
 
@@ -87,14 +87,26 @@ class CombinedFix:
     parts: Mapping[tuple[str, FindingKind], Remedy]
 
 
+@dataclass(frozen=True, slots=True)
+class CaseContext:
+    """What the failures of one configuration share.
+
+    Attributes:
+        trials: Where the outcomes of their runs come from.
+        settings: The fix that this configuration has, or {} for the user's own.
+    """
+
+    trials: TrialIndex = field(default_factory=TrialIndex)
+    review: Sequence[ReviewItem] = ()
+    settings: Settings = field(default_factory=dict)
+
+
 class FailureCase:
     """All runs of one failure scenario: with the user's configuration (``first``), and with each proposed fix.
 
     Args:
         remedied: A function that returns a copy of an experiment with changed cluster settings. It raises
             ConfigError or UnavailableError.
-        settings: The fix that ``experiment`` already has, if this case retests the failure.
-        trials: Where the outcomes of the runs come from.
     """
 
     def __init__(
@@ -104,19 +116,17 @@ class FailureCase:
         remedied: Callable[[Experiment, Settings], Experiment],
         suspicion: Suspicion | None = None,
         selection: FailureSelection | None = None,
-        *,
-        settings: Settings | None = None,
-        review: Sequence[ReviewItem] = (),
-        trials: TrialIndex | None = None,
+        context: CaseContext | None = None,
     ) -> None:
+        context = context or CaseContext()
         self.selection = selection or FailureSelection()
         self.experiment = experiment
         self.objectives = objectives
         self.suspicion = suspicion
-        self.review = review
+        self.review = context.review
         self.remedied = remedied
-        self.trials = trials or TrialIndex()
-        self.first = self.trials.open(experiment, settings or {}, suspicion.kind if suspicion else None)
+        self.trials = context.trials
+        self.first = self.trials.open(experiment, context.settings, suspicion.kind if suspicion else None)
         self._changed: dict[tuple[str, ...], Trial | str] = {}
         self._remedies: dict[FindingKind, Sequence[Remedy]] = {}
 

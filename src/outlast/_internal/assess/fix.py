@@ -10,7 +10,14 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from outlast._internal.assess.cases import SEVERITY, CombinedFix, Confirmed, FailureCase, setting_texts
+from outlast._internal.assess.cases import (
+    SEVERITY,
+    CaseContext,
+    CombinedFix,
+    Confirmed,
+    FailureCase,
+    setting_texts,
+)
 from outlast._internal.assess.experiment import Experiment, experiment_of
 from outlast._internal.assess.judge import is_tested, standard_cases, unaccepted_findings
 from outlast._internal.assess.trials import Settings, Trial
@@ -65,9 +72,7 @@ class Retest:
             like.objectives,
             like.remedied,
             selection=like.selection,
-            settings=self._settings,
-            review=like.review,
-            trials=like.trials,
+            context=CaseContext(like.trials, like.review, self._settings),
         )
 
     def _refuse(self, name: str, reason: str) -> None:

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from outlast._internal.assess import result, suspects
 from outlast._internal.assess.advice import despite_review_errors
-from outlast._internal.assess.cases import FailureCase, Suspicion, setting_texts
+from outlast._internal.assess.cases import CaseContext, FailureCase, Suspicion, setting_texts
 from outlast._internal.assess.caveats import run_caveats
 from outlast._internal.assess.coverage import coverage_of
 from outlast._internal.assess.experiment import Experiment, experiment_of, under_remedy
@@ -82,8 +82,7 @@ class AssessmentState:
             plan.request.objectives,
             self._remedied,
             selection=plan.selection,
-            review=plan.review,
-            trials=self.trials,
+            context=CaseContext(self.trials, plan.review),
         )
 
     def _find_corrections(self) -> Settings:
@@ -117,7 +116,11 @@ class AssessmentState:
             )
             return
         case = FailureCase(
-            experiment, objectives, self._remedied, suspicion, settings=beside.settings, trials=self.trials
+            experiment,
+            objectives,
+            self._remedied,
+            suspicion,
+            context=CaseContext(self.trials, settings=beside.settings),
         )
         self.cases.append(case)
 
