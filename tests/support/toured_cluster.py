@@ -237,6 +237,12 @@ class TouredCluster:
             self._acked_ns = now_ns()
         return {"worker": self._acked_ns}
 
+    def slack_ns(self, _wanted_ns):
+        return 0
+
+    def recent_history(self):
+        return Story([]).history()
+
     async def note_stuck_hop(self):
         return self.hop
 
@@ -343,19 +349,21 @@ class StepResult:
         return {name: duty.reason for name, duty in self.duties.items() if duty.state == state}
 
 
-async def run_step(cluster, kind, *, fault="host_power_off", on="", heal=5, params=(), **step):
+async def run_step(
+    cluster, kind, *, fault="host_power_off", on="", heal=5, params=(), worst_timing=False, **step
+):
     """Run a step whose fault is due after one second, and check that it leaves no fault behind."""
     progress = []
     tour = TourStep(kind=kind, carriers=cluster.carriers, **step)
     drill = SimpleNamespace(name="tour-step", tour=tour, checks={"outage_s": LIMIT_S}, recovery_s=RECOVERY_S)
-    planned = SimpleNamespace(at_s=1, fault=fault, on=on, heal=heal, params=dict(params), worst_timing=False)
+    planned = SimpleNamespace(
+        at_s=1, fault=fault, on=on, heal=heal, params=dict(params), worst_timing=worst_timing
+    )
     subject = SimpleNamespace(
         cluster=cluster,
         watch=cluster,
         note_stuck_hop=cluster.note_stuck_hop,
-        load=SimpleNamespace(
-            last_acks=cluster.last_acks, slack_ns=lambda _: 0, recent_history=Story([]).history
-        ),
+        load=cluster,
         feature_watch=SimpleNamespace(touring=contextlib.nullcontext, duties=cluster.feature_duties),
         prepared=SimpleNamespace(drill=drill, plan=[planned], checkers=()),
         request=SimpleNamespace(seed=1, say=progress.append),

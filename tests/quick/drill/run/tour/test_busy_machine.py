@@ -124,3 +124,9 @@ async def test_clients_that_keep_stalling_give_no_verdict(monkeypatch):
     monkeypatch.setattr(waits, "worker_stalls", lambda: [Stall("worker", 0, cluster.at_ns(600), 2)])
     step = await run_step(cluster, "loss", on="db3")
     assert (step.verdict, "kept stalling" in step.ending) == ("invalid", True)
+
+
+async def test_a_successor_is_not_blamed_for_the_downtime_of_a_failover_that_a_stall_caused():
+    cluster = TouredCluster(lags=[(15, 9)]).after("off db1", is_blocked=True, frozen={"db2"})
+    step = await takeover(cluster.after("db3 leads", 60, leader="db2"))
+    assert (step.verdict, set(step.untested)) == ("invalid", {"db2 follows", "db3 takes over"})

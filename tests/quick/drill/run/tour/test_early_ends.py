@@ -18,7 +18,7 @@ async def test_a_read_only_successor_fails_its_takeover():
     assert step.failed == {
         "db3 takes over": 'the test of "takes over" on db3 could not go on: db3 is read-only'
     }
-    assert step.took_s < 28
+    assert 25 < step.took_s < 28
 
 
 async def test_a_read_only_node_is_blamed_whichever_step_promotes_it():
@@ -74,3 +74,15 @@ async def test_an_error_that_only_outlast_gets_fails_nothing():
 async def test_one_probe_that_misses_the_primary_fails_nothing(hidden_s, failed):
     cluster = TouredCluster().after("off db3", hidden={"primary"}).after("off db3", hidden_s, hidden=())
     assert set((await run_step(cluster, "loss", on="db3")).failed) == failed
+
+
+async def test_a_step_waits_for_a_healthy_cluster_before_it_begins():
+    cluster = TouredCluster(missing="starting").after("start", 5, missing="")
+    cluster.note("start")
+    assert (await takeover(cluster)).verdict == "pass"
+
+
+async def test_a_step_does_not_wait_twice_for_a_standby_that_has_failed():
+    step = await takeover(TouredCluster().after("db2 leads", crashed={"db1"}), primary="db2")
+    assert (set(step.failed), step.ending) == ({"db1 follows"}, "db1 is down")
+    assert step.took_s < 23

@@ -176,3 +176,31 @@ async def test_a_cautious_step_injects_nothing_after_a_failure():
     cluster = TouredCluster(HAPROXY, KEEPALIVED, unwatched={("db1", "haproxy")})
     step = await handover(cluster, is_cautious=True)
     assert (step.verdict, step.ending, stops(cluster)) == ("fail", "a duty has failed", ["haproxy db1"])
+
+
+async def test_the_proxy_behind_an_address_is_blamed_rather_than_its_mover():
+    step = await handover(TouredCluster(HAPROXY, KEEPALIVED, broken_proxies={"db2"}), "keepalived")
+    assert set(step.failed) == {"db2 haproxy serves"}
+
+
+async def test_the_clients_must_still_write_when_the_address_has_moved_back():
+    cluster = TouredCluster(HAPROXY, KEEPALIVED, failback_s=6)
+    assert (await handover(cluster.after("undo stop haproxy db1", 5, is_blocked=True))).verdict == "fail"
+
+
+async def test_a_commit_from_before_the_stop_does_not_count_as_a_handover():
+    cluster = TouredCluster(HAPROXY, KEEPALIVED, broken_proxies={"db2"})
+
+    def report_one_late_commit():
+        del cluster.last_acks
+        return {"worker": cluster.at_ns(1.5)}
+
+    cluster.after("stop haproxy db1", holder="db1", last_acks=report_one_late_commit)
+    step = await handover(cluster.after("stop haproxy db1", 2, holder="db2"))
+    assert set(step.failed) == {"db2 haproxy serves"}
+
+
+@pytest.mark.parametrize(("carriers", "mover"), [([HAPROXY, KEEPALIVED], "keepalived"), ([PGPOOL], "pgpool")])
+async def test_a_host_that_does_not_take_the_address_back_is_blamed(carriers, mover):
+    cluster = TouredCluster(*carriers, preempts=False).after(f"stop {mover} db3", holder=None)
+    assert set((await handover(cluster, mover)).failed) == {f"db1 {mover} serves"}

@@ -1,5 +1,7 @@
 """The cluster works without some of its hosts."""
 
+from unittest.mock import patch
+
 import pytest
 from toured_cluster import (
     HAPROXY,
@@ -9,6 +11,7 @@ from toured_cluster import (
 
 from outlast._internal.base.config.tour import WriteCarrier
 from outlast._internal.base.errors import HostError
+from outlast._internal.drill.run.tour import faults
 
 pytestmark = pytest.mark.usefixtures("virtual_clock")
 PAIR = WriteCarrier(program="haproxy", hosts=("db2", "db3"))
@@ -82,3 +85,12 @@ async def test_a_plain_fault_does_not_wait_for_clients_that_an_isolated_backup_h
     cluster = TouredCluster(HAPROXY).after("off db3", extra_holders={"db3"}, is_blocked=True)
     await run_step(cluster, "fault", on="db3")
     assert cluster.times_s["undo off db3"] == 8
+
+
+async def test_a_fault_with_the_worst_timing_waits_for_that_moment():
+    cluster = TouredCluster()
+    with patch.object(faults, "wait_for_worst_moment", autospec=True) as wait:
+        await run_step(cluster, "fault", on="db1", worst_timing=True)
+    assert wait.await_args.args[0] is cluster
+    assert all(wait.await_args.args)
+    assert wait.await_args.kwargs == {"is_first": True}

@@ -156,3 +156,14 @@ async def test_a_cautious_step_does_not_choose_the_leading_proxy():
     step = await takeover(TouredCluster(PGPOOL), leader="db3", is_cautious=True)
     assert step.untestable == {"db3 pgpool fails over"}
     assert "several other instances" in step.untested["db3 pgpool fails over"]
+
+
+async def test_a_successor_that_was_not_steered_must_follow_the_elected_node():
+    step = await takeover(TouredCluster().after("off db1", frozen={"db3"}), steering="none", move="loss")
+    assert set(step.failed) == {"db3 follows"}
+
+
+async def test_a_takeover_injects_only_the_planned_fault_if_the_successor_needs_no_steering():
+    cluster = TouredCluster()
+    await takeover(cluster, fault="host_shutdown", successor="db2", steering="none", diverges=False)
+    assert cluster.events == ["shutdown db1", "db2 leads", "undo shutdown db1"]
