@@ -11,7 +11,6 @@ import pytest
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.input_copies import INPUT_COPIES
 from outlast._internal.experiments import run_inputs
-from outlast._internal.experiments.campaigns.outcome import RunEnd
 from outlast._internal.experiments.campaigns.parcels import pack_run, run_parcel
 from outlast._internal.frontends.cli.main import run
 from outlast._internal.lab.hosts.state import runs_folder
@@ -42,10 +41,23 @@ def test_a_campaign_refuses_what_cannot_be_sent_before_it_connects(
     assert [*runs_folder().iterdir()] == []
 
 
-def test_a_run_with_the_users_own_build_is_not_packed() -> None:
-    end = asyncio.run(pack_run(["drill", "switchover", "--set", "bin.postgres=/opt/mine"]))
-    assert isinstance(end, RunEnd) and end.code == 64
-    assert "cannot be sent" in end.document["error"]["message"]
+@pytest.mark.parametrize(
+    ("workers_build", "error"), [("mine", "contains no SQL"), ("another", "has a different build")]
+)
+def test_a_run_gets_past_the_check_of_its_build_only_if_the_worker_has_the_same(
+    workers_build: str, error: str, tmp_path: Path
+) -> None:
+    build, rows = tmp_path / "patroni", tmp_path / "rows.sql"
+    build.write_text("mine")
+    build.chmod(0o755)
+    rows.write_text("-- nothing\n")
+    options = ["--system", "streaming", "--set", f"bin.patroni={build}", "--set", f"data={rows}"]
+    parcel = asyncio.run(pack_run(["drill", "switchover", *options]))
+    build.write_text(workers_build)
+
+    result = asyncio.run(run_parcel(parcel, tmp_path / "scratch"))
+
+    assert error in result.end.document["error"]["message"]
 
 
 def test_a_parcel_runs_its_own_copy_and_errors_name_the_users_file(tmp_path: Path) -> None:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import hashlib
+from collections.abc import Callable, Mapping
 from contextvars import ContextVar
 from dataclasses import dataclass
 from pathlib import Path
@@ -13,6 +14,7 @@ from outlast._internal.base.config.sections import SECTIONS
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.drill.workloads import WORKLOADS
 from outlast._internal.drill.workloads.programs import ReadsUserFiles, RunsProgram
+from outlast._internal.lab.interfaces.builds import program_of
 
 SENT_BYTES_MAX: Final = 1 << 30
 """The limit on the files of one run. They pass through the memory of the scheduler and of a worker."""
@@ -50,7 +52,7 @@ def files_to_send(inputs: RunInputs) -> list[Path]:
     """
     paths: list[Path] = []
     if inputs.cluster is not None:
-        paths += _cluster_files(inputs.cluster)
+        paths += map(Path, SECTIONS[data_paths.KEY].of(inputs.cluster))
     if inputs.drill is not None:
         paths += _workload_files(inputs.drill)
     if sum(map(_size_bytes, paths)) > SENT_BYTES_MAX:
@@ -69,14 +71,23 @@ def files_at(path: Path) -> list[Path]:
     return [file for file in candidates if file.is_file()]
 
 
-def _cluster_files(spec: ClusterSpec) -> list[Path]:
-    if spec.bin:
-        raise ConfigError(
-            "your own build cannot be sent to a Dask worker",
-            key=f"bin.{min(spec.bin)}",
-            hint=f"install it on the workers and remove this setting, or {_RUN_HERE}",
-        )
-    return [Path(path) for path in SECTIONS[data_paths.KEY].of(spec)]
+def checksum_builds(inputs: RunInputs) -> dict[str, str]:
+    """Return the checksum of each program in ``bin`` on this machine. Raises UnavailableError if one is missing."""
+    spec = inputs.cluster
+    if spec is None:
+        return {}
+    return {name: hashlib.sha256(Path(program_of(spec, name)).read_bytes()).hexdigest() for name in spec.bin}
+
+
+def require_builds(inputs: RunInputs, checksums: Mapping[str, str]) -> None:
+    """Raise unless this machine has the user's builds, which are installed on the workers and never sent."""
+    for name, checksum in checksum_builds(inputs).items():
+        if checksum != checksums[name]:
+            raise ConfigError(
+                "the Dask worker has a different build at this path",
+                key=f"bin.{name}",
+                hint=f"install the same build on every worker, or {_RUN_HERE}",
+            )
 
 
 def _workload_files(drill: DrillSpec) -> list[Path]:

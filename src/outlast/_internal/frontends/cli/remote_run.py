@@ -29,8 +29,10 @@ from outlast._internal.experiments.run_inputs import (
     INPUT_SOURCE,
     InputReader,
     RunInputs,
+    checksum_builds,
     files_at,
     files_to_send,
+    require_builds,
 )
 from outlast._internal.frontends.cli.main import run
 from outlast._internal.frontends.cli.output import print_json
@@ -49,6 +51,7 @@ class Parcel:
         configuration: The cluster's configuration files, as ``System.packed_files`` returns them.
         files: The content of each other file, by the path in the settings. A directory maps names to contents.
         variables: The user's environment variables that affect a run.
+        builds: The checksum of each program that ``--bin`` names.
     """
 
     arguments: list[str]
@@ -56,6 +59,7 @@ class Parcel:
     configuration: bytes
     files: Mapping[Path, bytes | dict[str, bytes]]
     variables: Mapping[str, str]
+    builds: Mapping[str, str]
 
 
 def pack(file: Path, arguments: list[str]) -> int:
@@ -70,6 +74,7 @@ def pack(file: Path, arguments: list[str]) -> int:
             configuration=system(spec.system).packed_files(spec) if spec else b"",
             files={path: _read_content(path.expanduser()) for path in files_to_send(inputs)},
             variables={name: os.environ[name] for name in _SENT_VARIABLES if name in os.environ},
+            builds=checksum_builds(inputs),
         )
         with file.open("wb") as opened:
             pickle.dump(parcel, opened)
@@ -115,8 +120,13 @@ def _unpack(file: Path, open_files: contextlib.ExitStack) -> list[str]:
         parcel: Parcel = pickle.load(opened)
     _ignore_own_defaults()
     os.environ.update(parcel.variables)
-    inputs = parcel.inputs
-    INPUT_SOURCE.set(lambda _read: inputs)
+    inputs, builds = parcel.inputs, parcel.builds
+
+    def use_received(_read: InputReader) -> RunInputs:
+        require_builds(inputs, builds)
+        return inputs
+
+    INPUT_SOURCE.set(use_received)
     INPUT_COPIES.by_path = {path: _write_copy(content, open_files) for path, content in parcel.files.items()}
     if parcel.configuration:
         # Imported here, because it is slow, and only a cluster that runs the user's files needs it.
