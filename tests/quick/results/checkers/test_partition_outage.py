@@ -39,6 +39,16 @@ def test_one_unavailable_partition_is_an_outage_even_if_another_serves(tries_unt
     assert "in partition 1 after host_power_off" in found.summary
 
 
+def test_brief_recoveries_of_one_partition_do_not_end_its_outage() -> None:
+    flapping = [*refused(3, 4.5), *steady(4.5, 5), *refused(5, 6.5)]
+
+    found = judge(SERVED, (1, 1, [*steady(0, 3), *flapping, *steady(6.5, 10)]))
+
+    assert found.verdict is Verdict.FAIL
+    assert found.value == pytest.approx(3.501)
+    assert "in partition 1" in found.summary
+
+
 @pytest.mark.parametrize(("since", "verdict"), [(3, Verdict.FAIL), (9, Verdict.UNKNOWN)])
 def test_a_partition_that_never_comes_back_does_not_pass(since: float, verdict: Verdict) -> None:
     found = judge(SERVED, (1, 1, [*steady(0, since), *refused(since, since + 0.1)]))

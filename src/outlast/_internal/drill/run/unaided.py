@@ -153,9 +153,8 @@ def _latest_outages(history: History) -> list[Interruption]:
     requests = writes(ops)
     if not requests.any():
         requests = np.ones(len(ops), dtype=np.bool_)
-    outages = interruptions_of(replace(history, ops=ops), requests, requests & ops.outcome_is(Outcome.OK))[
-        -1:
-    ]
+    served = requests & ops.outcome_is(Outcome.OK)
+    outages = interruptions_of(replace(history, ops=ops), requests, served)[-1:]
     if not unmeasured_reason(history):
         outages += connect_interruptions(history)[-1:]
     return outages

@@ -16,7 +16,12 @@ from outlast._internal.results.checkers.availability.duties import paused_moment
 from outlast._internal.results.checkers.availability.healing import noting_healing
 from outlast._internal.results.checkers.availability.moments import primary_since_ns
 from outlast._internal.results.checkers.availability.per_fault import judged_per_fault
-from outlast._internal.results.checkers.availability.relapses import Interruption, workload_interruptions
+from outlast._internal.results.checkers.availability.relapses import (
+    Interruption,
+    failed_requests,
+    find_interruptions,
+    request_times,
+)
 from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
 from outlast._internal.results.checkers.durability.writes import (
     acks_of,
@@ -121,7 +126,16 @@ def interruptions_of(history: History, writes: Mask, survived: Mask) -> list[Int
     """Return the periods in which the operations ``writes`` had no steady service, in order."""
     _, moments, _ = _measured_moments(history, survived)
     starts = _first_in_flight(history, writes, moments)
-    return workload_interruptions(history, writes, survived, starts, np.append(moments[1:], NEVER))
+    ends = np.append(moments[1:], NEVER)
+    failures = request_times(history, failed_requests(history, writes, survived))
+    return find_interruptions(history, starts, ends, failures, request_times(history, survived))
+
+
+def _relapsing_gaps(outages: list[Interruption], partition: int | None = None) -> Iterator[Gap]:
+    """Yield the outages that consist of several gaps between acks."""
+    for start_ns, end_ns, ended, relapses in outages:
+        if relapses:
+            yield Gap(start_ns, end_ns, ended, partition=partition, relapses=relapses)
 
 
 def _measured_moments(history: History, survived: Mask) -> tuple[I64, I64, int]:
@@ -159,9 +173,7 @@ def _gaps(history: History, workload: str, lasting: bool, always_asking: bool) -
         int(starts[-1]) if is_open or always_asking else end_ns, end_ns, ended=was_served or not is_open
     )
     gaps = [Gap(*over, ended=True), tail]
-    for outage in interruptions_of(history, writes, survived):
-        if outage.relapses:
-            gaps.append(Gap(outage.start_ns, outage.end_ns, outage.ended, relapses=outage.relapses))
+    gaps += _relapsing_gaps(interruptions_of(history, writes, survived))
     if lasting and final_values(history, f"{workload}@1") is not None:
         gaps += _partition_gaps(history, writes, survived, begin_ns, end_ns)
     longest = (
@@ -189,7 +201,7 @@ def _usual_pause_ns(acks: I64) -> int:
 def _partition_gaps(
     history: History, writes: Mask, survived: Mask, begin_ns: int, end_ns: int
 ) -> Iterator[Gap]:
-    """Yield each partition's longest gap, and the gap that was still open when the workload ended, if any.
+    """Yield each partition's longest gap, its outages with relapses, and any gap that outlasted the workload.
 
     A gap lasts while some client waits for the partition and none receives an ack from it. A client waits from
     the start of an operation until its ack or, if it gets no ack, until its next operation. In between, the
@@ -209,6 +221,7 @@ def _partition_gaps(
     )
     asked = asked[np.argsort(ops.key[asked], kind="stable")]
     partitions, firsts = np.unique(ops.key[asked], return_index=True)
+    failed = failed_requests(history, writes, survived)
     for partition, mine in zip(partitions.tolist(), np.split(asked, firsts[1:]), strict=False):
         since, reach = np.maximum(ops.invoke_ns[mine], begin_ns), np.maximum.accumulate(until[mine])
         # True for the last operation before a period in which no client waits.
@@ -222,6 +235,9 @@ def _partition_gaps(
         place = int(np.argmax(np.where(ends == NEVER, 0, ends - starts)))
         if ends[place] != NEVER:
             yield Gap(int(starts[place]), int(ends[place]), ended=True, partition=partition)
+        failures = request_times(history, mine[failed[mine]])
+        successes = request_times(history, mine[survived[mine]])
+        yield from _relapsing_gaps(find_interruptions(history, starts, ends, failures, successes), partition)
         # A client that is pinned to a follower of the partition is always refused, so it always appears to be waiting.
         # Even a normal pause after the last ack would then look like an open gap. Allow for twice the usual interval
         # between acks.

@@ -58,19 +58,20 @@ class RequestTimes(NamedTuple):
     end_ns: I64
 
 
-def workload_interruptions(
-    history: History, requests: Mask, served: Mask, starts_ns: I64, ends_ns: I64
-) -> list[Interruption]:
-    """Return a workload's interruptions, joined. The arrays are as in ``find_interruptions``."""
+def failed_requests(history: History, requests: Mask, served: Mask) -> Mask:
+    """Return the requests that the cluster failed, without conflicts and errors that also occur without a fault."""
     ops = history.ops
     is_unserved = requests & ~served & (ops.complete_ns != NEVER)
     is_usual = is_unserved & ~ops.outcome_is(Outcome.OK) & _in_baseline(history, ops.complete_ns)
     conflicts = [text for text in ops.error_names if text.startswith(_CONFLICTS)]
     is_harmless = ops.error_is(UNSENT, ABORTED, ABANDONED, NO_ROW, *conflicts)
-    failed = is_unserved & ~is_harmless & ~np.isin(ops.error, ops.error[is_usual])
-    failures = RequestTimes(ops.invoke_ns[failed], ops.complete_ns[failed])
-    successes = RequestTimes(ops.invoke_ns[served], ops.complete_ns[served])
-    return find_interruptions(history, starts_ns, ends_ns, failures, successes)
+    failed: Mask = is_unserved & ~is_harmless & ~np.isin(ops.error, ops.error[is_usual])
+    return failed
+
+
+def request_times(history: History, selected: Mask | I64) -> RequestTimes:
+    """Return the times of the operations that a mask or an ascending list of indices selects."""
+    return RequestTimes(history.ops.invoke_ns[selected], history.ops.complete_ns[selected])
 
 
 def find_interruptions(
