@@ -324,9 +324,9 @@ def _several(items: Sequence[str], verbose: bool) -> str:
 
 
 def _limits(out: Lines, assessment: Assessment, verbose: bool) -> None:
-    if assessment.inconclusive_runs:
+    if inconclusive := describe_inconclusive_runs(assessment):
         out.heading(INCONCLUSIVE_RUNS)
-    for text in describe_inconclusive_runs(assessment):
+    for text in inconclusive:
         out.prose(text, lead=("   - ", "yellow"))
     if assessment.warnings:
         out.heading("Warnings")
