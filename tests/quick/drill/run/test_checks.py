@@ -24,7 +24,9 @@ def names(judged: Terms) -> list[str]:
 
 
 def test_checks_and_limits_refer_to_each_other_completely() -> None:
-    assert {check.key for check in CHECKS.values() if check.make} - {""} == set(LIMITS)
+    main = {check.key for check in CHECKS.values() if check.make} - {""}
+    further = {limit.name for check in CHECKS.values() for limit in check.further_limits}
+    assert main | further == set(LIMITS)
 
 
 def test_every_checker_that_a_workload_names_can_be_built() -> None:

@@ -81,5 +81,5 @@ def test_a_secret_is_hidden_when_another_threads_output_follows_it_directly():
 
 def test_an_assessment_keeps_no_file_that_it_cannot_redact(tmp_path: Path) -> None:
     (tmp_path / "cluster.yaml").write_text(f"password: hunter2\nnote: {'x' * BYTES_MAX}\n")
-    DrillFiles(tmp_path).remove_secrets()
+    DrillFiles(tmp_path, []).remove_secrets()
     assert not (tmp_path / "cluster.yaml").exists()
