@@ -108,6 +108,24 @@ def test_resume_refuses_other_inputs(labs, monkeypatch):
     assert names(labs) == ["partition"]
 
 
+def test_a_refusal_is_about_the_assessment_with_the_same_selection(labs):
+    command("-x")
+    command("--only", "blip")
+
+    assert "--rto has changed" in command("--resume", "--rto", "90s").json["error"]["message"]
+
+
+def test_an_older_result_does_not_stand_in_for_an_assessment_that_was_killed_before_its_first_run(labs):
+    older = Path(command("-x").json["store"])
+    killed = older.with_name("20990101T000000Z-assess-0000")
+    killed.mkdir()
+    (killed / "inputs.json").write_bytes((older / "inputs.json").read_bytes())
+
+    done = outlast_in_process("report", "last", "--json")
+
+    assert "has not started a run" in done.json["error"]["message"]
+
+
 def test_last_failed_selects_a_failure_until_it_passes(labs):
     shown = {"partition": Happening(took_effect=False), "blip": Happening(rejoins=False)}
     labs.script = lambda drill, _spec: shown.get(drill.name, Happening())

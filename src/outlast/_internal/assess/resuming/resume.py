@@ -12,13 +12,16 @@ from outlast._internal.assess.resuming.project import find_change
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.results.history.assessment_store import is_in_use
 
-_START_AGAIN: Final = "omit it to start again, or use --last-failed to repeat only what failed"
+_START_AGAIN: Final = "omit --resume to start again, or use --last-failed to repeat only what failed"
 
 
 def choose_resumed(arguments: AssessArguments, now: AssessedInputs) -> tuple[Path, AssessedInputs]:
     """Return the directory and the inputs of the last assessment of the same inputs. Raises ConfigError."""
     changes = []
-    for store, stored in find_assessments(arguments).items():
+    assessments = list(find_assessments(arguments).items())
+    # An error is about the first, and the user most likely means one with the same selection.
+    assessments.sort(key=lambda item: set(item[1].only) != set(now.only))
+    for store, stored in assessments:
         earlier = _add_outputs(stored, now)
         if change := _describe_change(earlier, now, compares_seed=arguments.is_seed_stated):
             changes.append(f"{change} since the assessment {store.name}")

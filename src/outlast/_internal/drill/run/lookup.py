@@ -13,6 +13,7 @@ from outlast._internal.lab.hosts.state import run_folder, run_folders, runs_fold
 
 LAST: Final = "last"
 RUN_FILE: Final = "run.json"
+_INPUTS_FILE: Final = "inputs.json"
 
 _KINDS: Final = {
     RUN_FILE: "",
@@ -21,6 +22,7 @@ _KINDS: Final = {
     "matrix.json": "is a matrix, not a single run",
     "suite.json": "is a suite, not a single run",
     "live.json": "has not finished",
+    _INPUTS_FILE: "is an assessment that has not started a run",
 }
 """The files whose presence marks a directory as a stored result.
 
@@ -77,9 +79,11 @@ def find_run(text: str) -> Path:
         raise ConfigError(f"{text[:200]} is not a stored run", hint="run 'outlast ls runs' to list them")
     name = Path(place).name
     subject = name if place == text else f"the last run, {name},"
+    advice = f"run 'outlast report {text}' to see it"
+    if marker == _INPUTS_FILE:
+        advice = "wait if it is still running"
     raise ConfigError(
-        f"{subject} {_KINDS[marker]}",
-        hint=f"run 'outlast report {text}' to see it, or choose another from 'outlast ls runs'",
+        f"{subject} {_KINDS[marker]}", hint=f"{advice}, or choose another from 'outlast ls runs'"
     )
 
 
