@@ -35,9 +35,10 @@ LAUNCHER_TIMEOUT_S = 2.0
 POLL_S = 0.2
 
 FAILED = 1
+UNKNOWN = 2
 INTERRUPTED = 130
-FAIL_WHEN_INTERRUPTED = ("soak", "suite")
-"""Commands that report an early end as a failure. All others exit with INTERRUPTED."""
+VERDICT_WHEN_INTERRUPTED = {"soak": FAILED, "suite": UNKNOWN}
+"""The commands that give an early end a verdict. All others exit with INTERRUPTED."""
 
 CHECKS_THAT_WRITE = (
     "bootstrap",  # checklist: the dataset that was loaded is on every node
@@ -117,7 +118,7 @@ def run_to_first_write(line: str) -> None:
             return _has_acknowledged_write(new_recordings) or _has_passed_a_check_that_writes(output)
 
         running.wait_for(has_written, "its first acknowledged write")
-        running.interrupt([FAILED if line.startswith(FAIL_WHEN_INTERRUPTED) else INTERRUPTED])
+        running.interrupt([VERDICT_WHEN_INTERRUPTED.get(line.split()[0], INTERRUPTED)])
         if earlier_labs:
             assert lookup.labs() == earlier_labs, f"the labs are now {lookup.labs()}, not {earlier_labs}"
         else:

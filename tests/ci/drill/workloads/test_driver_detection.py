@@ -64,6 +64,15 @@ def test_a_known_secret_is_hidden_in_the_name_of_a_process(tmp_path):
         "is_notified": False,
     }
     watch = ActivityWatch(MagicMock(), tmp_path / "samples", MagicMock(), ["Xy7-s3cret"])
-    watch._add({"at_ns": 10**11, "executables": {}, "connections": [connection], "drivers": [], "error": ""})
+    watch._add(
+        {
+            "at_ns": 10**11,
+            "executables": {},
+            "connections": [connection],
+            "drivers": [],
+            "error": "",
+            "cpu_wait_ns": 0,
+        }
+    )
     recorded = repr(watch.recorded(10**11))
     assert "app " in recorded and "s3cret" not in recorded
