@@ -16,7 +16,7 @@ from outlast._internal.assess.outcome import DATA_KINDS
 from outlast._internal.assess.trials import Trial
 from outlast._internal.results.checkers.base import Verdict
 from outlast._internal.results.history.assessment import FindingKind
-from outlast._internal.results.history.coverage import TAKES_OVER, undecided_duties
+from outlast._internal.results.history.coverage import TAKES_OVER, HostDuty, undecided_duties
 
 SEVERE: Final = DATA_KINDS | {FindingKind.NO_FAILOVER}
 RUNS_MAX: Final = 3
@@ -118,8 +118,14 @@ def _choose_detour(trial: Trial) -> str | None:
     failure = trial.experiment.failure
     if not any(run.has_failed_duty for run in trial.outcomes):
         return None
-    results = [duty for run in trial.outcomes for duty in run.duties]
-    if all(duty.duty != TAKES_OVER for duty in undecided_duties(failure.duties, results)):
+    results: list[HostDuty] = []
+    for run in trial.outcomes:
+        results.extend(run.duties)
+    undecided = {duty.duty for duty in undecided_duties(failure.duties, results)}
+    if TAKES_OVER not in undecided:
         return None
     tried = {run.detour for run in trial.outcomes}
-    return next((node for node in failure.detours if node not in tried), None)
+    for node in failure.detours:
+        if node not in tried:
+            return node
+    return None

@@ -1,5 +1,6 @@
 """Whether the files or the lab explain an entry that never works, and which warning predicts it."""
 
+from dataclasses import replace
 from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
@@ -11,6 +12,7 @@ from outlast._internal.assess.settling import settled_review
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.drill.run.feature_duties import FeatureDuties
 from outlast._internal.lab.interfaces.features import ClientEntry
+from outlast._internal.places.as_written.production.client_logins import ClientLogins
 from outlast._internal.places.as_written.production.named_entry import NamedEntry
 from outlast._internal.places.as_written.production.named_features import NamedFeatures
 from outlast._internal.places.as_written.reading.reader import stack_of
@@ -47,7 +49,6 @@ def test_only_what_the_lab_lacks_excuses_an_entry(spec):
     named = NamedFeatures.of(spec, stack_of(spec))
     assert {entry.subject for entry in named.entries if entry.lab_limit} == {
         "owned",
-        "db-vip:5001",
         "db-vip:5011",
     }
     assert {duty.name for duty in named.duties()} > {
@@ -64,6 +65,14 @@ def test_a_role_that_only_a_group_can_admit_is_excused(tmp_path):
     spec = spec_of(directory)
     limited = {entry.subject for entry in NamedFeatures.of(spec, stack_of(spec)).entries if entry.lab_limit}
     assert limited == {"batch", "hashed"}
+
+
+def test_a_login_is_tested_where_the_servers_see_its_role(tmp_path):
+    directory = many_entries(tmp_path)
+    edit(directory, "**/pgbouncer.ini", "app_db1 =", "forced = host=127.0.0.1 user=app\napp_db1 =")
+    spec = replace(spec_of(directory), database="forced")
+    login = next(entry for entry in ClientLogins(spec, stack_of(spec)).logins() if entry.subject == "batch")
+    assert login.options["dbname"] == "billing"
 
 
 def test_a_prediction_names_the_entry_that_its_line_defines(review):
@@ -94,6 +103,7 @@ def test_only_a_working_entry_refutes_its_warning(spec, review, result, outcome)
         ("password authentication failed", False, "", "login-billing", ("untested", True, True)),
         ("LDAP authentication failed", False, "", "login-billing", ("untested", False, False)),
         (REJECTED, False, "it needs a group", "login-billing", ("untested", False, False)),
+        ("Connection refused", False, "it needs a group", "login-billing", ("untested", True, True)),
         (REJECTED, False, "", "", ("untested", False, False)),
         (REJECTED, True, "it needs a group", "login-billing", ("failed", True, False)),
     ],

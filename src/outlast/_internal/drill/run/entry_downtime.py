@@ -14,6 +14,7 @@ from outlast._internal.base.errors import ClusterError, HostError
 from outlast._internal.lab.interfaces.features import ClientEntry, EntryProbe
 from outlast._internal.lab.interfaces.wait import stop_polling
 from outlast._internal.results.history.features import FeatureState
+from outlast._internal.results.history.history import STEADY_S
 
 PERIOD_S_MIN: Final = 1.0
 SAMPLES_PER_S_MAX: Final = 3
@@ -26,6 +27,14 @@ class _EntrySample:
     start_ns: int
     end_ns: int | None = None
     works: bool | None = None
+
+
+@dataclass(slots=True)
+class _Outage:
+    start_ns: int
+    end_ns: int | None = None
+    has_failures: bool = False
+    has_relapsed: bool = False
 
 
 class EntryDowntimes:
@@ -71,15 +80,51 @@ class EntryDowntimes:
         sample.works = bool(state.level)
         return state
 
+    def add(self, route: str, *, works: bool) -> None:
+        """Record the result of a probe that has just ended."""
+        self._samples[route].append(_EntrySample(now_ns(), now_ns(), works))
+
     def longest_s(self, route: str, since_ns: int) -> float:
-        """Return the longest time after ``since_ns`` from a failed or slow probe to the next success, or until now."""
-        longest_s, down_ns = 0.0, None
+        """Return the longest outage after ``since_ns``. One that has not ended counts until now."""
+        lengths_s = [
+            seconds_between(outage.start_ns, outage.end_ns or now_ns())
+            for outage in self._outages(route, since_ns)
+        ]
+        return round(max(lengths_s, default=0.0), 1)
+
+    def is_steady(self, route: str, since_ns: int, confirm_s: float) -> bool:
+        """Return whether service has lasted since the last failure: for ``confirm_s``, or longer after a relapse."""
+        outages = [outage for outage in self._outages(route, since_ns) if outage.has_failures]
+        if not outages:
+            return True
+        last = outages[-1]
+        if last.end_ns is None:
+            return False
+        return seconds_between(last.end_ns, now_ns()) >= (STEADY_S if last.has_relapsed else confirm_s)
+
+    def _outages(self, route: str, since_ns: int) -> list[_Outage]:
+        """Return the periods from a failed or slow probe to a success that no failure follows within ``STEADY_S``."""
+        outages: list[_Outage] = []
         for sample in self._samples[route]:
             end_ns = sample.end_ns or now_ns()
             if end_ns < since_ns:
                 continue
-            if sample.works is False or seconds_between(sample.start_ns, end_ns) > PROMPT_S_MAX:
-                down_ns = down_ns or max(since_ns, sample.start_ns)
-            if sample.works and down_ns:
-                longest_s, down_ns = max(longest_s, seconds_between(down_ns, end_ns)), None
-        return round(max(longest_s, seconds_between(down_ns, now_ns()) if down_ns else 0), 1)
+            has_failed = sample.works is False
+            if has_failed or seconds_between(sample.start_ns, end_ns) > PROMPT_S_MAX:
+                _add_interruption(outages, max(since_ns, sample.start_ns), has_failed=has_failed)
+            if sample.works and outages and outages[-1].end_ns is None:
+                outages[-1].end_ns = end_ns
+        return outages
+
+
+def _add_interruption(outages: list[_Outage], at_ns: int, *, has_failed: bool) -> None:
+    """Start an outage, or extend the last one. A probe that is only slow does not count as a relapse."""
+    if not outages:
+        outages.append(_Outage(at_ns))
+    elif (ended_ns := outages[-1].end_ns) is not None:
+        if has_failed and seconds_between(ended_ns, at_ns) < STEADY_S:
+            outages[-1].end_ns = None
+            outages[-1].has_relapsed = True
+        else:
+            outages.append(_Outage(at_ns))
+    outages[-1].has_failures |= has_failed

@@ -12,11 +12,12 @@ from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.base.errors import ClusterError
 from outlast._internal.base.wording import joined
 from outlast._internal.drill.run.entry_downtime import EntryDowntimes
+from outlast._internal.drill.run.unaided import confirmation_s
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.features import ShowsFeatures
 from outlast._internal.results.history.coverage import WHOLE_CLUSTER, HostDuty
 from outlast._internal.results.history.features import FeatureKind, FeatureState, duty_of
-from outlast._internal.results.history.history import FaultRecord
+from outlast._internal.results.history.history import STEADY_S, FaultRecord
 
 ENTRY_WAIT_S_MIN: Final = 5.0
 
@@ -39,6 +40,11 @@ class _StepEnd:
     since_ns: int
     limit_s: float
     attempts: Attempts
+
+    @property
+    def left_s(self) -> float:
+        """The time until the limit on downtime, which is negative once that has passed."""
+        return self.limit_s - seconds_between(self.since_ns, now_ns())
 
     @property
     def when(self) -> str:
@@ -102,10 +108,29 @@ class FeatureDuties:
             )
         finally:
             self._downtimes.is_paused = False
+        judged = [duty for duty in duties if duty]
+        if active:
+            judged = await asyncio.gather(*(self._confirm(duty, step) for duty in judged))
         self._visited.add(view.primary)
         if not affected and any(state.position and state.name not in self.failed for state in wanted):
             await self._features.managed_slots()
-        return [duty for duty in duties if duty]
+        return judged
+
+    async def _confirm(self, duty: HostDuty, step: _StepEnd) -> HostDuty:
+        """Watch a sampled entry that has recovered under a fault, and fail it unless its service becomes steady."""
+        if duty.state != "proved" or duty.downtime_s is None:
+            return duty
+        state = next(state for state in self._before.values() if duty_of(state.kind, state.name) == duty.duty)
+        entry = self._entries[state.name]
+        async for _since_ns in step.attempts(max(step.left_s, ENTRY_WAIT_S_MIN) + STEADY_S):
+            if self._downtimes.is_steady(entry.route, step.since_ns, confirmation_s(step.limit_s)):
+                break
+        else:
+            detail = f"it never worked for {STEADY_S:g} s without failing again"
+            duty = self._failure(
+                replace(state, level=0, detail=detail, node=await entry.culprit()), step.when
+            )
+        return replace(duty, downtime_s=self._downtimes.longest_s(entry.route, step.since_ns))
 
     async def _judged(self, before: FeatureState, step: _StepEnd) -> HostDuty | None:
         try:
@@ -122,7 +147,7 @@ class FeatureDuties:
         gone = step.affected if entry.hosts or not entry.follows_writes else step.lost
         if not entry.can_serve_without(gone, self._cluster.spec):
             return None
-        left_s = step.limit_s - seconds_between(step.since_ns, now_ns())
+        left_s = step.left_s
         # If the workload itself has missed the limit, the question that remains is whether the entry recovers at all.
         wait_s = max(left_s, ENTRY_WAIT_S_MIN) if left_s > 0 else self._features.features_wait_s
         async for _since_ns in step.attempts(wait_s):

@@ -18,8 +18,10 @@ from outlast._internal.base.errors import ClusterError
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.drill.faults.losses import takes_only_its_targets
 from outlast._internal.drill.faults.registry import FAULTS
+from outlast._internal.drill.run.entry_downtime import EntryDowntimes
 from outlast._internal.drill.run.feature_duties import FeatureDuties
 from outlast._internal.drill.run.overload_monitor import OverloadMonitor
+from outlast._internal.drill.run.unaided import confirmation_s
 from outlast._internal.lab.interfaces.base import Cluster, HasPrimary
 from outlast._internal.lab.interfaces.features import ShowsFeatures
 from outlast._internal.lab.interfaces.wait import wait_for
@@ -27,7 +29,7 @@ from outlast._internal.lab.routes.registry import outage_model
 from outlast._internal.results.checkers.overload import outage_grace_s
 from outlast._internal.results.history.coverage import HostDuty
 from outlast._internal.results.history.features import FeatureKind, FeatureRecord, FeatureState
-from outlast._internal.results.history.history import FaultRecord
+from outlast._internal.results.history.history import STEADY_S, FaultRecord
 
 FIRST_PROBE_TIMEOUT_S: Final = 5.0
 PAUSE_S_MIN: Final = 0.25
@@ -123,8 +125,11 @@ class FeatureWatch:
         if not isinstance(cluster, ShowsFeatures) or not takes_only_its_targets(fault.fault, fault.params):
             return
         wanted = [state for state in self._working() if state.name not in self._lapses]
+        wait_s = self._wait_s(cluster, cluster.features_wait_s)
+        downtimes = EntryDowntimes()
+        last_failures: dict[str, FeatureState] = {}
         broken: list[FeatureState] = []
-        async for _since_ns in self._attempts(self._wait_s(cluster, cluster.features_wait_s), faults):
+        async for since_ns in self._attempts(wait_s + STEADY_S, faults):
             # Include the targets of earlier faults, which may not have recovered yet.
             affected = {name for other in faults for name in other.targets}
             try:
@@ -132,7 +137,13 @@ class FeatureWatch:
             except ClusterError as error:
                 self._trouble = error.message
                 return
-            broken = [state for state in states if not state.level]
+            broken = []
+            for state in states:
+                downtimes.add(state.name, works=bool(state.level))
+                if not state.level:
+                    last_failures[state.name] = state
+                if not downtimes.is_steady(state.name, since_ns, confirmation_s(wait_s)):
+                    broken.append(last_failures[state.name])
             if not broken:
                 break
         self._note_lapses(broken, f"for as long as {fault.fault} on {', '.join(fault.targets)} lasted")

@@ -107,7 +107,7 @@ class ClientRecovery:
     def _unsteady_outages(self, faults: Sequence[FaultRecord]) -> list[Interruption]:
         """Return the outages that have not yet been followed by enough service."""
         history = replace(self._load.recent_history(), faults=tuple(faults))
-        confirm_s = min(STEADY_S, _CONFIRM_SHARE * max(self._limits_s))
+        confirm_s = confirmation_s(max(self._limits_s))
         unsteady = []
         for outage in _latest_outages(history):
             served_until_ns = _waiting_since_ns(history)
@@ -158,6 +158,11 @@ def _latest_outages(history: History) -> list[Interruption]:
     if not unmeasured_reason(history):
         outages += connect_interruptions(history)[-1:]
     return outages
+
+
+def confirmation_s(limit_s: float) -> float:
+    """Return how long a first recovery is watched for a relapse, given the limit on downtime."""
+    return min(STEADY_S, _CONFIRM_SHARE * limit_s)
 
 
 def _waiting_since_ns(history: History) -> int:

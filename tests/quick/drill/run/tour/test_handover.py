@@ -14,6 +14,7 @@ from toured_cluster import (
 )
 
 from outlast._internal.base.config.tour import WriteCarrier
+from outlast._internal.drill.run.tour.waits import StepWaits
 
 pytestmark = pytest.mark.usefixtures("virtual_clock")
 BALANCER = WriteCarrier(program="haproxy", hosts=NODES)
@@ -204,3 +205,16 @@ async def test_a_commit_from_before_the_stop_does_not_count_as_a_handover():
 async def test_a_host_that_does_not_take_the_address_back_is_blamed(carriers, mover):
     cluster = TouredCluster(*carriers, preempts=False).after(f"stop {mover} db3", holder=None)
     assert set((await handover(cluster, mover)).failed) == {f"db1 {mover} serves"}
+
+
+@pytest.mark.parametrize(("carriers", "handovers"), [((HAPROXY, KEEPALIVED), 2), ((BALANCER,), 3)])
+async def test_a_proxy_stays_down_until_the_service_is_steady(monkeypatch, carriers, handovers):
+    cluster = TouredCluster(*carriers)
+    was_down = []
+
+    async def until_steady(_waits):
+        was_down.append(bool(cluster.stopped))
+
+    monkeypatch.setattr(StepWaits, "until_steady", until_steady)
+    await handover(cluster)
+    assert was_down == [True] * handovers

@@ -91,6 +91,7 @@ class _Instances:
                     )
                     proofs.prove(other, hands_over(program), reason, downtime_s=downtime_s)
                 await proofs.prove_path(self._primary, since_ns, stopped)
+                await proofs.waits.until_steady()
             await self._start_again()
         self._give_up_on_others()
 
@@ -182,6 +183,7 @@ class _Instances:
             proofs.fail(holders[-1], serves(carrier.mover), f"{joined(holders)} all took {carrier.address}")
         elif has_clients:
             await proofs.prove_path(self._primary, since_ns)
+            await proofs.waits.until_steady()
         else:
             await self._fail_to_serve(host, f"{carrier.address} on {host}")
 

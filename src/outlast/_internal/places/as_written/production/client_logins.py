@@ -126,7 +126,25 @@ class ClientLogins:
             return entry
         rules = [rule for rule in self._rules if user in rule.users]
         databases = _names(name for rule in rules for name in rule.databases)
-        return self._logging_in(entry, user, self._alias_of([*databases, self._spec.database][0]), rules)
+        return self._logging_in(entry, user, self._alias_for_login(databases), rules)
+
+    def _alias_for_login(self, named_databases: Sequence[str]) -> str:
+        """Choose the database on which a role is tested, given those that pg_hba names for it.
+
+        Where PgBouncer forces a user, the servers never see the role. Such a database is chosen only if the role has
+        no other.
+        """
+        aliases = [self._alias_of(name) for name in named_databases or [self._spec.database]]
+        for line in self._lines:
+            if not named_databases or line.dbname in named_databases:
+                aliases.append(line.name)
+        if not named_databases and all("*" in pool for pool in self._pools.values()):
+            aliases.append("postgres")
+        for alias in aliases:
+            usual = self._usual_line(alias)
+            if usual is None or "user" not in usual.options:
+                return alias
+        return aliases[0]
 
     def _database(self, name: str) -> NamedEntry:
         lines = {host: pool.get(name) for host, pool in self._pools.items()}

@@ -142,8 +142,8 @@ def haproxy_ports(stack: Stack) -> Iterator[OfferedPort]:
             purpose = min(purposes, key=lambda purpose: (bool(purpose.obstacle), purpose.writes))
             if len(backends) > 1:  # one backend is the fallback of the other
                 purpose = replace(purpose, drops_primary_s=0)
-            if any(_restricts_clients(backend, port) for backend in backends):
-                purpose = replace(purpose, lab_limit="HAProxy admits only certain clients to it")
+            if any(_needs_other_protocol(backend, port) for backend in backends):
+                purpose = replace(purpose, lab_limit="HAProxy expects a protocol that the lab's clients lack")
             definition = frozenset(
                 (
                     backend.section.endpoint,
@@ -204,16 +204,14 @@ def _is_open(backend: HaproxyBackend) -> bool:
     return is_usual and not has_rules and not has_options
 
 
-def _restricts_clients(backend: HaproxyBackend, port: int) -> bool:
-    """Return whether a port asks for a source address or a protocol that the lab's client may lack."""
+def _needs_other_protocol(backend: HaproxyBackend, port: int) -> bool:
+    """Return whether a port expects TLS or the PROXY protocol before PostgreSQL's own.
+
+    A rule on the source address is no such excuse, because its rejection looks the same as a port without servers.
+    """
     for bound in backend.ports:
         if bound.port == port and not {"ssl", "accept-proxy"}.isdisjoint(bound.line.words):
             return True
-    for section in (backend.section, *backend.frontends):
-        for line in section.lines:
-            is_condition = line.words[0] == "acl" or "{" in line.words or "!{" in line.words
-            if is_condition and "src" in line.words:
-                return True
     return False
 
 

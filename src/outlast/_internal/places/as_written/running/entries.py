@@ -66,6 +66,8 @@ def probed_entries(
 def probed_state(entry: NamedEntry, error: str) -> FeatureState:
     """Return the state of an entry, given the error of a query through it, or ""."""
     state = entry_state(entry.kind, entry.name, error)
+    if "Connection refused" in error:
+        return state  # nothing listens, whatever the lab's clients lack
     if _LACKING_METHOD.search(error):
         return replace(state, lab_limit="the lab's clients lack its method of authentication")
     return replace(state, lab_limit=entry.lab_limit)

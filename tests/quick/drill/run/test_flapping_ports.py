@@ -1,0 +1,88 @@
+"""A port that the workload does not use must also become steady while a fault lasts."""
+
+from types import SimpleNamespace
+from unittest.mock import AsyncMock
+
+import pytest
+
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.drill.run import feature_watch
+from outlast._internal.lab.interfaces.base import OutageModel
+from outlast._internal.lab.interfaces.features import ClientEntry
+from outlast._internal.postgres.features.entries import entry_state
+from outlast._internal.results.history.features import FeatureKind, feature_name
+from outlast._internal.results.history.history import FaultRecord
+from outlast._internal.results.history.lateness import Lateness
+
+pytestmark = pytest.mark.usefixtures("virtual_clock")
+
+PORT = feature_name(FeatureKind.READ_PORT, "vip:5001")
+LIMIT_S = 45
+IS_DOWN = {
+    "never": lambda _at_s: False,
+    "once": lambda at_s: at_s < 4,
+    "twice": lambda at_s: at_s < 4 or 7 < at_s < 10,
+    "again and again": lambda at_s: at_s % 7 < 3,
+}
+
+
+class OnePort:
+    features_wait_s = LIMIT_S
+    spec = SimpleNamespace(nodes=[SimpleNamespace(name=f"db{n}") for n in "123"], dcs=[], members=list)
+    view = AsyncMock(return_value=SimpleNamespace(primary="db1", nodes=[]))
+    first_entry_states = AsyncMock(return_value=[])
+
+    def __init__(self, is_down):
+        self.is_down = is_down
+        at_ns = now_ns()
+        self.fault = FaultRecord("host_power_off", ("db3",), at_ns, at_ns, at_ns, None, True, "", {})
+
+    async def probe(self):
+        is_down = self.is_down(seconds_between(self.fault.started_ns, now_ns()))
+        return entry_state(FeatureKind.READ_PORT, PORT, "closed" if is_down else "")
+
+    def client_entries(self):
+        return {PORT: ClientEntry(FeatureKind.READ_PORT, self.probe, (), sample=self.probe, route="reads")}
+
+    async def feature_states(self):
+        return [entry_state(FeatureKind.READ_PORT, PORT, "")]
+
+    async def recheck_features(self, _wanted, _since_ns):
+        return await self.feature_states()
+
+    async def features_despite(self, _wanted, _affected):
+        return [await self.probe()]
+
+
+@pytest.fixture
+def watch(monkeypatch):
+    monkeypatch.setattr(feature_watch, "ShowsFeatures", OnePort)
+    monkeypatch.setattr(feature_watch, "outage_model", lambda *_: OutageModel(LIMIT_S, ""))
+    return feature_watch.FeatureWatch("direct", SimpleNamespace(lateness=lambda: Lateness((), ())))
+
+
+@pytest.mark.parametrize(
+    ("pattern", "state", "downtime_s"),
+    [
+        ("never", "proved", 0),
+        ("once", "proved", 4),
+        ("twice", "proved", 10),
+        ("again and again", "failed", 51),
+    ],
+)
+async def test_a_step_counts_relapses_as_one_outage(watch, pattern, state, downtime_s):
+    cluster = OnePort(IS_DOWN[pattern])
+    await watch.observe_before(cluster)
+    async with watch.touring(cluster):
+        (duty,) = await watch.duties(cluster, [cluster.fault], now_ns(), LIMIT_S)
+    assert duty.state == state
+    assert duty.downtime_s == pytest.approx(downtime_s, abs=2)
+
+
+@pytest.mark.parametrize(("pattern", "lapses"), [("once", []), ("twice", []), ("again and again", [PORT])])
+async def test_a_drill_records_a_port_that_keeps_failing(watch, pattern, lapses):
+    cluster = OnePort(IS_DOWN[pattern])
+    await watch.observe_before(cluster)
+    await watch.observe_during(cluster, cluster.fault, [cluster.fault])
+    record = await watch.observe_after(cluster, [cluster.fault])
+    assert [state.name for state in record.lapses] == lapses
