@@ -10,6 +10,7 @@ from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.results.history.assessment import FindingKind, TimelineEvent
 from outlast._internal.results.history.comparison import ComparedMeasure
 from outlast._internal.results.history.coverage import HostDuty
+from outlast._internal.results.history.diagnosis import QuotedLogLine, ScriptLine
 from outlast._internal.results.history.review import ReviewItem
 
 DATA_KINDS: Final = frozenset({FindingKind.LOST_WRITES, FindingKind.TWO_WRITERS})
@@ -29,6 +30,10 @@ class Occurrence:
         step: The phase of the failover that never finished or took longest, if no root-cause rule matched.
             Otherwise "".
         caused_by_cluster: Whether a run of the user's program shows the cluster to be at fault.
+        stuck_host: The host of the first hop that was stuck, or "".
+        stuck_program: The program of that hop, or "".
+        log_lines: The log lines that were new since the fault, the best first.
+        script_lines: The lines of the user's scripts that may explain the finding, the best first.
     """
 
     summary: str
@@ -39,6 +44,10 @@ class Occurrence:
     moves: Mapping[str, str] = field(default_factory=dict)
     step: str = ""
     caused_by_cluster: bool = False
+    stuck_host: str = ""
+    stuck_program: str = ""
+    log_lines: tuple[QuotedLogLine, ...] = ()
+    script_lines: tuple[ScriptLine, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

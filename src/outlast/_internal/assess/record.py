@@ -24,6 +24,7 @@ _QUOTING_FIELDS: Final = frozenset(
         "summary",
         "cause",
         "text",
+        "sentence",
         "gap",
         "error",
         "seen",

@@ -10,6 +10,7 @@ from typing import Final, Literal
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.results.history.comparison import ComparedMeasure
 from outlast._internal.results.history.coverage import HostDuty
+from outlast._internal.results.history.diagnosis import QuotedLogLine, SuspectLine
 from outlast._internal.results.history.review import ReviewItem
 
 DOWNTIME_SUFFIX: Final = ":downtime"
@@ -107,6 +108,8 @@ class AssessedFinding:
             remedy.
         outage_ended: False if the cluster was still down when Outlast healed the fault or stopped waiting.
         caused_by_cluster: In an assessment of a program, whether the cluster is at fault, and not the program.
+        suspects: The lines of the user's files that may be the cause, the likeliest first.
+        log_lines: The log lines that say most about the cause, the best first.
     """
 
     kind: FindingKind
@@ -133,6 +136,8 @@ class AssessedFinding:
     accepted_by_name: bool = False
     outage_ended: bool = True
     caused_by_cluster: bool = False
+    suspects: tuple[SuspectLine, ...] = ()
+    log_lines: tuple[QuotedLogLine, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,0 +1,54 @@
+"""The evidence that leads from a finding to a line of the user's files."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True, slots=True)
+class QuotedLogLine:
+    """A log line that may explain a failure. It holds no secret.
+
+    Attributes:
+        at_s: When it first appeared, in seconds since the workload started.
+    """
+
+    host: str
+    program: str
+    at_s: float
+    text: str
+
+
+@dataclass(frozen=True, slots=True)
+class ScriptLine:
+    """A line of one of the user's scripts that failed, or that stopped a service.
+
+    Attributes:
+        path: The script's path on its host.
+        sentence: What the line did. It names the script, the line and the host.
+    """
+
+    host: str
+    path: str
+    line: int
+    sentence: str
+
+
+@dataclass(frozen=True, slots=True)
+class SuspectLine:
+    """A line of the user's files that may have caused a finding.
+
+    Attributes:
+        host: The host whose file it is, or "" if the file belongs to the whole cluster.
+        line: The line's number. For a missing line, that of the line which it should follow.
+        is_proved: Whether changing the line cured the failure in a real run.
+        text: The line, or "" if it is missing or may hold a secret.
+        reason: Why the line is suspected, as a sentence.
+    """
+
+    host: str
+    file: str
+    line: int
+    is_proved: bool = False
+    text: str = ""
+    reason: str = ""
