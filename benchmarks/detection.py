@@ -1,4 +1,4 @@
-"""``bench detection``: how many mistakes an assessment catches, and how many harmless changes it fails."""
+"""``bench detection``: how many mistakes an assessment catches and repairs, and how many harmless changes it fails."""
 
 from __future__ import annotations
 
@@ -10,10 +10,12 @@ from functools import partial
 from itertools import chain
 from pathlib import Path
 from statistics import multimode
+from textwrap import indent
 from typing import Final
 
 from benchmarks.case import Case
 from benchmarks.detection_cases import CorpusCase, DetectionCorpus
+from benchmarks.detection_diagnosis import DiagnosisScore, TrueLines
 from benchmarks.detection_runs import DetectionRun, FirstFindingSearch, run_harm_drill
 from benchmarks.detection_store import DetectionStore
 from outlast._internal.frontends.cli.output import run_async
@@ -48,20 +50,41 @@ def _assessments(
 ) -> Iterator[Case]:
     groups = [(corpus.cases[name].cluster, [name]) for name in corpus.mistakes]
     groups += [(cluster, names) for cluster in corpus.objectives if (names := corpus.harmless_on(cluster))]
-    prepared = [store.prepare(cluster, names, corpus.objectives[cluster]) for cluster, names in groups]
+    prepared = []
+    for cluster, names in groups:
+        options = (corpus.objectives[cluster], corpus.cases[names[0]].likeliest)
+        prepared.append(store.prepare(cluster, names, options))
     runs: dict[str, DetectionRun] = {}
+    diagnoses: dict[str, DiagnosisScore] = {}
     for (cluster, names), files in zip(groups, prepared, strict=True):
-        search = FirstFindingSearch(files, corpus.objectives[cluster], progress)
         case = corpus.cases[names[0]]
-        run = store.result(files, partial(_search, search, in_stages=not case.harmless))
+        search = FirstFindingSearch(files, corpus.objectives[cluster], progress, repairs=not case.harmless)
+        run = store.result(files, partial(_search, search, case.likeliest))
         runs |= dict.fromkeys(names, run)
         truth = "harmless" if case.harmless else ", ".join(case.hosts) or "whole cluster"
         yield _announced(f"{', '.join(names)} ({truth})", run)
+        if not case.harmless:
+            lines = TrueLines(files, store.prepare(cluster, names, None, only_drift=True))
+            diagnoses[names[0]] = lines.score(run)
+            print(indent("\n".join(lines.describe(run)), "  "), file=sys.stderr)
     yield from shares(corpus.cases, runs)
+    yield from _diagnosis_shares(diagnoses)
 
 
-def _search(search: FirstFindingSearch, *, in_stages: bool) -> DetectionRun:
-    return run_async(search.run(in_stages=in_stages))
+def _search(search: FirstFindingSearch, likeliest: Sequence[str]) -> DetectionRun:
+    return run_async(search.run(likeliest))
+
+
+def _diagnosis_shares(diagnoses: Mapping[str, DiagnosisScore]) -> Iterator[Case]:
+    scores = diagnoses.values()
+    yield from _share("the first suspect is on the host", [score.names_host for score in scores])
+    yield from _share("the first suspect is the line", [score.names_line for score in scores])
+    yield from _share("the line is among the first three", [score.is_among_three for score in scores])
+    yield from _share("cured, and nothing else changed", [score.is_cured for score in scores])
+    title = "patches that touch other lines"
+    if flagged := [name for name, score in diagnoses.items() if score.touches_other_lines]:
+        title += f" (read {', '.join(flagged)})"
+    yield from _share(title, [score.touches_other_lines for score in scores])
 
 
 def shares(corpus: Mapping[str, CorpusCase], runs: Mapping[str, DetectionRun]) -> Iterator[Case]:
@@ -109,9 +132,12 @@ def _harm_drills(corpus: DetectionCorpus, store: DetectionStore) -> Iterator[Cas
     prepared = {}
     for name in corpus.mistakes:
         case = corpus.cases[name]
+        if case.drill is None:
+            print(f"{name}: skipped, because it has no drill", file=sys.stderr)
+            continue
         prepared[name] = {
             "with the mistake": store.prepare(case.cluster, [name], case.drill),
-            "on the sound cluster": store.prepare(case.cluster, [], case.drill),
+            "on the sound cluster": store.prepare(case.cluster, [name], case.drill, only_drift=True),
         }
     shown = []
     for name, clusters in prepared.items():

@@ -98,6 +98,8 @@ class CorpusCase(CorpusDocument):
 
     Attributes:
         hosts: The hosts at fault. A mistake of the whole cluster has none.
+        drift: Harmless edits, which are made before ``edits``.
+        likeliest: The failures to run first, as names or patterns. One that matches nothing is skipped.
         drill: A drill that fails with the mistake, and passes without it.
         source: The address of the public incident that the case reproduces.
     """
@@ -107,13 +109,15 @@ class CorpusCase(CorpusDocument):
     harmless: bool = False
     hosts: tuple[str, ...] = ()
     edits: tuple[CorpusEdit, ...] = Field(min_length=1)
+    drift: tuple[CorpusEdit, ...] = ()
+    likeliest: tuple[str, ...] = ()
     drill: dict[str, Any] | None = None
     source: str = ""
 
     @model_validator(mode="after")
     def _check(self) -> Self:
-        if self.harmless == (self.drill is not None):
-            raise ValueError("a mistake needs a drill, and a harmless change has none")
+        if self.harmless and (self.drill is not None or self.likeliest):
+            raise ValueError("a harmless change has neither drill nor likeliest")
         return self
 
 
@@ -141,7 +145,7 @@ class DetectionCorpus:
     def harmless_on(self, cluster: str) -> list[str]:
         return sorted(name for name, case in self.cases.items() if case.harmless and case.cluster == cluster)
 
-    def build(self, cluster: str, names: Sequence[str], target: Path) -> None:
+    def build(self, cluster: str, names: Sequence[str], target: Path, *, only_drift: bool = False) -> None:
         """Copy a sound cluster to ``target``, with the changes of the named cases."""
         source = self._folder / "clusters" / cluster
         if not source.is_dir():
@@ -149,14 +153,21 @@ class DetectionCorpus:
         shutil.copytree(source, target, symlinks=True)
         for name in names:
             case, file = self.cases[name], str(self._files[name])
-            for number, edit in enumerate(case.edits):
-                try:
-                    edit.apply(target)
-                except (ValueError, OSError) as error:
-                    raise ConfigError(str(error), file=file, key=f"edits.{number}") from None
+            _apply(case.drift, target, file, "drift")
+            if only_drift:
+                continue
+            _apply(case.edits, target, file, "edits")
             for host in case.hosts:
                 if not (source / host).is_dir() and not (target / host).is_dir():
                     raise ConfigError(f"{cluster} has no host {host}", file=file, key="hosts")
+
+
+def _apply(edits: Sequence[CorpusEdit], target: Path, file: str, key: str) -> None:
+    for number, edit in enumerate(edits):
+        try:
+            edit.apply(target)
+        except (ValueError, OSError) as error:
+            raise ConfigError(str(error), file=file, key=f"{key}.{number}") from None
 
 
 def _read(path: Path, kind: type[Document]) -> Document:

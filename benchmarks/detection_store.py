@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import hashlib
 import json
-import shutil
 import tempfile
 import time
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import asdict
 from pathlib import Path
+
+from pydantic import TypeAdapter
 
 import outlast
 from benchmarks.detection_cases import DetectionCorpus
@@ -27,22 +28,27 @@ class DetectionStore:
         self.folder = state_folder() / "detection" / self._code
         self.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
 
-    def prepare(self, cluster: str, names: Sequence[str], options: object) -> Path:
+    def prepare(
+        self, cluster: str, names: Sequence[str], options: object, *, only_drift: bool = False
+    ) -> Path:
         """Return a directory of hosts with the named changes, for a run with ``options``. Raises ConfigError."""
         with tempfile.TemporaryDirectory(dir=self.folder) as scratch:
             built = Path(scratch, cluster)
-            self._corpus.build(cluster, names, built)
+            self._corpus.build(cluster, names, built, only_drift=only_drift)
             files = self.folder / _digest(Path(scratch), built.rglob("*"), repr(options)) / cluster
-            if not files.exists():
-                files.parent.mkdir(exist_ok=True)
-                shutil.move(built, files)
+            files.parent.mkdir(exist_ok=True)
+            try:
+                built.rename(files)
+            except OSError:
+                if not files.is_dir():  # otherwise, this or another process has prepared the same files
+                    raise
         return files
 
     def result(self, files: Path, run: Callable[[], DetectionRun]) -> DetectionRun:
         """Return the stored result for prepared files if the benchmark resumes. Otherwise, run and store it."""
         file = files.with_name("result.json")
         if self._resume and file.exists():
-            return DetectionRun(**json.loads(file.read_text()))
+            return TypeAdapter(DetectionRun).validate_json(file.read_text())
         began_s = time.monotonic()
         result = run()
         result.took_s = round(time.monotonic() - began_s, 1)

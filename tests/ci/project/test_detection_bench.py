@@ -11,6 +11,7 @@ from benchmarks.detection_store import DetectionStore
 
 from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.frontends.cli.main import run
+from outlast._internal.results.history.diagnosis import SuspectLine
 
 TYPO = {"files": "db2/*.cfg", "replace": "6432", "with": "6423"}
 
@@ -83,6 +84,24 @@ def test_a_result_is_reused_only_for_the_same_code_files_and_objectives(corpus, 
     assert result("pass") == "pass"
     with pytest.raises(UnavailableError, match="code changed"):
         running.result(running.prepare("shop", [], ""), DetectionRun)
+
+
+def test_the_totals_score_stored_suspects_against_the_drifted_files(corpus, tmp_path, capsys):
+    drift = {"files": "db2/*.cfg", "replace": "port", "with": "# A note\nport"}
+    case = {"cluster": "shop", "title": "A typo", "drift": [drift], "edits": [TYPO], "likeliest": ["tour-*"]}
+    (tmp_path / "cases/M.yaml").write_text(json.dumps(case))
+    read = DetectionCorpus(tmp_path)
+    store = DetectionStore(read, resume=False)
+    files = store.prepare("shop", ["M"], (read.objectives["shop"], ("tour-*",)))
+    suspects = [SuspectLine("db2", str(files / "db2/proxy.cfg"), line, line == 2) for line in (1, 2)]
+    store.result(files, lambda: DetectionRun("fail", suspects=suspects))
+
+    assert run(["bench", "detection", "--corpus", str(tmp_path), "--case", "M", "--resume", "--json"]) == 0
+
+    output = capsys.readouterr()
+    assert "the first suspect is the line: 0 of 1" in output.out
+    assert "cured, and nothing else changed: 1 of 1" in output.out
+    assert "proved (right): db2/proxy.cfg:2" in output.err
 
 
 ON_DB2 = DetectionRun("fail", findings={"rejoins (db2)": ["db2"]})
