@@ -238,6 +238,12 @@ def _start_modes(host: StackHost) -> dict[str, str]:
     return modes
 
 
+def canonical_program(name: str) -> str:
+    """Return the program that a unit or a log is named after, or "" if it is not a known one."""
+    program = _ALIASES.get(name, name)
+    return program if program in _CONFIGS else ""
+
+
 def start_mode(text: str) -> str:
     """Return the start mode in Debian's start.conf, or the default, ``auto``."""
     return "".join(re.sub("#.*", "", text).split()) or "auto"

@@ -29,8 +29,7 @@ RUN = Story(steady(0, 3), faults=[replace(fault(3), healed_ns=s(HEALED_S))], end
 )
 def test_the_output_of_a_failed_unit_is_preferred_to_its_status(monkeypatch, logged, quoted):
     lines = [LogExcerpt(at_ns, "db1", *line, last_ns=at_ns) for at_ns, line in enumerate(logged)]
-    monkeypatch.setattr(blame, "folded_lines", lambda *_: lines)
-    monkeypatch.setattr(blame, "refusal_patterns", lambda _: ())
+    monkeypatch.setattr(blame, "folded_lines", lambda *_, break_ns: lines)
     monkeypatch.setattr(blame, "known_secrets", lambda _: ())
     assert blame.telling_error(None, "db1", 0).endswith(f"has: {quoted}.")
 

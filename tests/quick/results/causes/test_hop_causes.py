@@ -29,7 +29,7 @@ def cause_of(*said):
     ("problem", "logged", "rule"),
     [
         ("misrouted", [RETRIES], "hop-misrouted"),
-        ("down", [RETRIES], "hop-down"),
+        ("down", [RETRIES], "stuck-hop"),
         ("old-connections", [], "pooler-waits-on-old-primary"),
         ("fails", [RETRIES], "pooler-login-retry"),
         ("fails", [], "stuck-hop"),

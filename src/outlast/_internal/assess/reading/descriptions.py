@@ -32,6 +32,8 @@ def describe_finding(
         timeline=list_events(run, check),
         moves=cause.moves,
         step=cause.step or "",
+        stuck_host=cause.host,
+        stuck_program=cause.program,
     )
 
 

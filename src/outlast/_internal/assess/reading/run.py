@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from outlast._internal.assess.experiment import Experiment
 from outlast._internal.assess.outcome import RunOutcome
 from outlast._internal.assess.reading.cluster import read_cluster_run
+from outlast._internal.assess.reading.logs import add_log_evidence
 from outlast._internal.assess.reading.program import read_program_run
 from outlast._internal.assess.reading.shown_run import ShownRun
 from outlast._internal.assess.reading.tour import add_duties
@@ -41,6 +42,7 @@ def read_outcome(
         outcome = read_program_run(run, experiment, seed)
     else:
         outcome = add_duties(read_cluster_run(run, experiment, seed, suspected), run, experiment)
+        outcome = add_log_evidence(outcome, run)
     return replace(outcome, store=run.store or "", on_reused_lab=end.on_reused_lab, seen=_list_problems(run))
 
 

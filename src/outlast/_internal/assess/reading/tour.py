@@ -14,8 +14,10 @@ from outlast._internal.results.history.assessment import FindingKind
 from outlast._internal.results.history.coverage import (
     DUTIES,
     FOLLOWS,
+    LOSS_SURVIVED,
     REJOINS,
     TAKES_OVER,
+    WHOLE_CLUSTER,
     HostDuty,
     keeps_writes_going,
     undecided_duties,
@@ -50,22 +52,33 @@ def add_duties(outcome: RunOutcome, run: ShownRun, experiment: Experiment) -> Ru
 def _counts(duty: HostDuty, outcome: RunOutcome, run: ShownRun) -> bool:
     """Return whether a duty enters the matrix. A disturbed step proves nothing, but what it saw fail counts."""
     if duty.state == "failed":
-        return not is_void(_classify_duty(duty, outcome), run)
+        return not is_void(classify_duty(duty, outcome), run)
     return outcome.rules_anything_out
 
 
 def add_failed_duties(outcome: RunOutcome, failed: Sequence[HostDuty]) -> RunOutcome:
     """Return the outcome with the findings that these duties stand for."""
-    reasons: dict[FindingKind, list[str]] = {}
+    by_kind: dict[FindingKind, list[HostDuty]] = {}
     for duty in failed:
-        reasons.setdefault(_classify_duty(duty, outcome), []).append(duty.reason)
+        by_kind.setdefault(classify_duty(duty, outcome), []).append(duty)
     found = dict(outcome.found)
-    for kind, texts in reasons.items():
-        found[kind] = replace(found.get(kind, Occurrence("")), summary="; ".join(texts))
+    for kind, duties in by_kind.items():
+        occurrence = replace(
+            found.get(kind, Occurrence("")), summary="; ".join(duty.reason for duty in duties)
+        )
+        found[kind] = _locate(occurrence, duties[0])
     return replace(outcome, found=found, open_kinds=outcome.open_kinds.difference(found))
 
 
-def _classify_duty(duty: HostDuty, outcome: RunOutcome) -> FindingKind:
+def _locate(occurrence: Occurrence, duty: HostDuty) -> Occurrence:
+    """Blame the host of a failed duty, unless probes have found the stuck hop, or that host was merely lost."""
+    if occurrence.stuck_program or duty.host == WHOLE_CLUSTER or duty.duty == LOSS_SURVIVED:
+        return occurrence
+    return replace(occurrence, stuck_host=duty.host)
+
+
+def classify_duty(duty: HostDuty, outcome: RunOutcome) -> FindingKind:
+    """Return the kind of finding that a failed duty stands for."""
     if duty.duty in (FOLLOWS, REJOINS):
         return FindingKind.NO_REJOIN
     if not keeps_writes_going(duty.duty):

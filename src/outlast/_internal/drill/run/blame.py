@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import re
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
@@ -16,29 +15,25 @@ from outlast._internal.base.units import NS_PER_S
 from outlast._internal.drill.run.cause_rules import refusal_patterns
 from outlast._internal.drill.run.log_excerpts import folded_lines
 from outlast._internal.drill.run.stored_configuration import known_secrets
+from outlast._internal.lab.clusters.service_registry import log_files
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.hooks import HasSideLogs
 from outlast._internal.lab.interfaces.hops import ProbesHops, StuckHop
+from outlast._internal.results.checkers.causes.novelty import rank_lines, summarise_logs
 from outlast._internal.results.checkers.causes.search import HOP_LOG
-from outlast._internal.results.history.history import LogExcerpt
+from outlast._internal.results.history.diagnosis import Severity
+from outlast._internal.results.history.history import FaultRecord, LogExcerpt
+from outlast._internal.results.history.log_summary import LogSummary
 
 _TIMEOUT_S: Final = 12.0
 _SAME_ENDING: Final = 40
 """A log line is not quoted if it ends with this many characters of the error that the probe got."""
-_LASTING: Final = re.compile(
-    r"(?i)no such file|not found|does not exist|permission denied|authentication failed|pg_hba|could not resolve"
-    r"|not support|not a child of|forked off|already been removed|pg_rewind: (error|fatal)|cannot bind"
-)
-"""Matches the errors that do not pass with time."""
-_DIVERGED: Final = re.compile(r"not a child of|forked off")
-"""Matches what a standby logs because it was passed over, which does not explain why it was."""
-_SEVERE: Final = re.compile(r"(?i)\b(error|fatal|panic|critical|alert|failed|unable to|is down)\b")
-_ROUTINE: Final = re.compile(
-    r"read-only transaction|database system is|administrator command|STATEMENT:|\.s\.PGSQL|^File \"|^raise "
-    r"|\.history|cannot stat .*[0-9A-F]{24}|(?i:etcd)|MaxRetryError|Request failed to|failed in logger|usermap"
-)
-"""Matches the errors that a sound host also logs around a failover."""
-_UNIT_STATE: Final = re.compile(r"(?P<unit>\S+)\.service is (?P<state>active|inactive|failed)")
+_EXPLAINED: Final = ("commit-waits", "read-only", "misrouted")
+"""The problems whose reason the probes have seen, so that a log line could only distract."""
+_BASELINE_NS: Final = 60 * NS_PER_S
+"""How far back the logs are read to learn what was normal before a fault."""
+_OWN_LOGS: Final = ("fault", "entry", "commands", "firmware", "unsupported")
+"""The logs of the programs that Outlast itself runs on the hosts."""
 
 
 async def probe_hops(cluster: Cluster, since_ns: int, route: str = "") -> StuckHop | None:
@@ -60,7 +55,7 @@ async def probe_hops(cluster: Cluster, since_ns: int, route: str = "") -> StuckH
         return None
     sentence = hop.sentence
     logged = await asyncio.to_thread(telling_error, cluster, hop.host, since_ns, hop.program)
-    if logged and hop.problem != "commit-waits" and not sentence.endswith(logged[-_SAME_ENDING:]):
+    if logged and hop.problem not in _EXPLAINED and not sentence.endswith(logged[-_SAME_ENDING:]):
         sentence += f" {logged}"
     return replace(hop, sentence=redacted_log(sentence, known_secrets(cluster)))
 
@@ -73,50 +68,44 @@ def hop_line(hop: StuckHop, at_ns: int) -> LogExcerpt:
 def telling_error(
     cluster: Cluster, host: str, since_ns: int, program: str = "", *, of_election: bool = False
 ) -> str:
-    """Return a sentence that quotes the most telling error that a host has logged since a monotonic time, or "".
-
-    An error that does not pass with time is preferred, then the last output of a unit that has failed, and then the
-    manager's reason for not promoting the host. Among equals, the latest wins. Secrets are redacted.
+    """Return a sentence that quotes the best of the errors that are new on a host since a monotonic time, or "".
 
     Args:
         program: Whose log to read. By default, those of the manager, PostgreSQL and the user's scripts are read.
         of_election: Whether the error is to explain why the host was not promoted.
     """
-    refusals = () if program else refusal_patterns(cluster)
-    lines = folded_lines(cluster, host, since_ns, now_ns())
-    last_outputs = _last_outputs_of_failed_units(lines)
-
-    def weight(line: LogExcerpt) -> tuple[bool, bool, int, bool]:
-        is_lasting = _LASTING.search(line.text) and not (of_election and _DIVERGED.search(line.text))
-        # The most specific reasons are listed first.
-        ranks = [rank for rank, pattern in enumerate(reversed(refusals), 1) if pattern.search(line.text)]
-        return bool(is_lasting), line in last_outputs, max(ranks, default=0), bool(_SEVERE.search(line.text))
-
-    errors = []
-    other_logs = cluster.side_logs if isinstance(cluster, HasSideLogs) else ()
-    for line in lines:
-        is_wanted = line.log.startswith(program) if program else line.log not in other_logs
-        if is_wanted and any(weight(line)) and not _ROUTINE.search(line.text):
-            errors.append(line)
-    if not errors:
+    logged = _redacted_lines(cluster, host, since_ns)
+    lines = rank_lines(summarise_logs(logged, [host], since_ns, since_ns).lines)
+    if program:
+        lines = [line for line in lines if line.program.startswith(program)]
+    elif isinstance(cluster, HasSideLogs):
+        lines = [line for line in lines if line.program not in cluster.side_logs]
+    quotes = [(line.program, line.text) for line in lines if line.severity is Severity.FATAL]
+    if of_election:
+        # The manager gives its reasons as plain information. The most specific patterns are listed first.
+        recent = [line for line in reversed(logged) if line.at_ns >= since_ns]
+        for pattern in refusal_patterns(cluster):
+            quotes += [(line.log, line.text) for line in recent if pattern.search(line.text)]
+    quotes += [(line.program, line.text) for line in lines if line.severity]
+    if not quotes:
         return ""
-    line = max(errors, key=lambda line: (weight(line), line.last_ns))
-    text = " ".join(redacted_log(line.text, known_secrets(cluster)).split())
-    return f"The {line.log} log of {host} has: {text.rstrip('.')}."
+    log, text = quotes[0]
+    return f"The {log} log of {host} has: {' '.join(text.split()).rstrip('.')}."
 
 
-def _last_outputs_of_failed_units(lines: Sequence[LogExcerpt]) -> list[LogExcerpt]:
-    """Return the last error, or else the last line, of each unit that is left failed. systemd logs only a status."""
-    states = {}
-    outputs: dict[str, LogExcerpt] = {}
-    for line in sorted(lines, key=lambda line: line.last_ns):
-        if change := _UNIT_STATE.search(line.text):
-            states[change["unit"]] = change["state"]
-        elif _SEVERE.search(line.text) or not _is_recent_error(outputs.get(line.log), line.last_ns):
-            outputs[line.log] = line
-    failed = [unit for unit, state in states.items() if state == "failed"]
-    return [line for log, line in outputs.items() if any(log in unit for unit in failed)]
+def summarise_run(cluster: Cluster, start_ns: int, faults: Sequence[FaultRecord]) -> LogSummary:
+    """Return the summary of all members' logs, for a workload that started at ``start_ns``."""
+    fault_ns = min((fault.started_ns for fault in faults), default=start_ns)
+    logs = {member.name: list(log_files(cluster, member.name)) for member in cluster.spec.members()}
+    logged = []
+    for host in logs:
+        logged += _redacted_lines(cluster, host, fault_ns)
+    return replace(summarise_logs(logged, logs, start_ns, fault_ns), logs=logs)
 
 
-def _is_recent_error(line: LogExcerpt | None, at_ns: int) -> bool:
-    return line is not None and at_ns - line.last_ns < NS_PER_S and bool(_SEVERE.search(line.text))
+def _redacted_lines(cluster: Cluster, host: str, fault_ns: int) -> list[LogExcerpt]:
+    """Return what a host's programs logged shortly before a fault, and since."""
+    secrets = known_secrets(cluster)
+    lines = folded_lines(cluster, host, fault_ns - _BASELINE_NS, now_ns(), break_ns=fault_ns)
+    wanted = [line for line in lines if line.text and line.log not in _OWN_LOGS]
+    return [replace(line, text=redacted_log(line.text, secrets)) for line in wanted]

@@ -37,6 +37,7 @@ from outlast._internal.results.checkers.causes.rule_parts import StandbyRule
 from outlast._internal.results.checkers.causes.rules import CauseFile, CauseRule, LinePattern
 from outlast._internal.results.history.cluster_logs import LOG_RULES
 from outlast._internal.results.history.history import FaultRecord, History, LogExcerpt
+from outlast._internal.results.history.log_summary import stored_summary
 from outlast._internal.results.history.rule_settings import RULE_SETTINGS
 from outlast._internal.results.history.store import RunDocument
 from outlast._internal.results.report.findings import CheckResult
@@ -79,6 +80,7 @@ def diagnostician_for(document: RunDocument) -> Diagnostician:
         _steps_of(system),
         is_complete,
         _standby_rules_of(system),
+        stored_summary(document.notes),
     )
 
 

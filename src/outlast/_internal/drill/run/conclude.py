@@ -22,6 +22,7 @@ from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import ClusterError
 from outlast._internal.base.lab_differences import LAB_GAP
 from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.drill.run.blame import summarise_run
 from outlast._internal.drill.run.cause_rules import diagnostician_for, explained_again, logged_lines
 from outlast._internal.drill.run.checks import Terms, make_checkers, measured_availability, not_installed
 from outlast._internal.drill.run.collected_logs import collect_logs
@@ -77,6 +78,7 @@ from outlast._internal.results.history.history import (
     excused_nodes,
 )
 from outlast._internal.results.history.lateness import Lateness
+from outlast._internal.results.history.log_summary import LOG_SUMMARY
 from outlast._internal.results.history.reading import read_ops
 from outlast._internal.results.history.store import RECORDINGS, RunDocument, save_run
 from outlast._internal.results.report.findings import finding_document
@@ -256,6 +258,8 @@ async def _stored_logs(cluster: Cluster, folder: Path, record: RunRecord) -> dic
     """Store the cluster's logs, and return the run's notes about them."""
     notes = await collect_logs(cluster, folder, record.start_ns, record.faults)
     await asyncio.to_thread(store_logs, cluster, folder)
+    summary = await asyncio.to_thread(summarise_run, cluster, record.start_ns, record.faults)
+    notes[LOG_SUMMARY] = summary.to_document()
     return {**notes, **cluster.run_notes} if isinstance(cluster, HasRunNotes) else notes
 
 

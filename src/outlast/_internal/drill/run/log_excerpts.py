@@ -152,11 +152,20 @@ def notable_log_lines(
 
 
 def folded_lines(
-    cluster: Cluster, member: str, start_ns: int, end_ns: int, faults: Sequence[FaultRecord] = ()
+    cluster: Cluster,
+    member: str,
+    start_ns: int,
+    end_ns: int,
+    faults: Sequence[FaultRecord] = (),
+    *,
+    break_ns: int = 0,
 ) -> list[LogExcerpt]:
-    """Return the lines of one member's logs between two monotonic times, in time order, with repeats merged."""
+    """Return the lines of one member's logs between two monotonic times, in time order, with repeats merged.
+
+    Repeats are not merged across the start or the healing of a fault, nor across ``break_ns``.
+    """
     wall_ns = time.time_ns() - now_ns()
-    groups = LineGroups(_breaks_ns(faults))
+    groups = LineGroups(sorted([*_breaks_ns(faults), break_ns]))
     secrets = known_secrets(cluster)
     for name, path in log_files(cluster, member).items():
         for at_ns, text, _is_timed in _lines(path, start_ns + wall_ns, end_ns + wall_ns, secrets):

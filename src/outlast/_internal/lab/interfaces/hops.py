@@ -15,6 +15,7 @@ HopProblem = Literal[
     "fails",
     "old-connections",
     "commit-waits",
+    "read-only",
 ]
 """What is wrong with a hop. The rules in ``causes.yaml`` choose their advice by it."""
 

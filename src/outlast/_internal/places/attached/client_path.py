@@ -16,7 +16,7 @@ from outlast._internal.lab.interfaces.hops import StuckHop
 from outlast._internal.places.attached.cluster import AttachedServers
 from outlast._internal.places.attached.spec import AttachedSpec
 from outlast._internal.postgres.hops.layout import Hop
-from outlast._internal.postgres.hops.probes import waiting_commit
+from outlast._internal.postgres.hops.probes import read_only_primary, waiting_commit
 from outlast._internal.postgres.servers.any_encoding import open_connection
 from outlast._internal.postgres.servers.remote_probe import LOOK_TIMEOUT_S, one_line
 from outlast._internal.postgres.servers.views import fetch_within
@@ -56,8 +56,8 @@ async def stuck_on_path(
     """
     if (primary := await cluster.primary()) is None:
         return None
-    if waiting := await waiting_commit(cluster, primary):
-        return waiting
+    if stuck := await waiting_commit(cluster, primary) or await read_only_primary(cluster, primary):
+        return stuck
     if not cluster.attached.hosts or not (trouble := await route_trouble(cluster)):
         return None
     holder = await entry_host()

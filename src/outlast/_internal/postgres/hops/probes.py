@@ -28,6 +28,10 @@ _WAITING_COMMITS: Final = """
 SELECT current_setting('synchronous_standby_names') FROM pg_stat_activity
 WHERE wait_event = 'SyncRep' AND query_start < now() - interval '1 second' LIMIT 1
 """
+_READ_ONLY_DEFAULT: Final = """
+SELECT source FROM pg_settings
+WHERE name = 'default_transaction_read_only' AND setting = 'on' AND source IN ('configuration file', 'command line')
+"""
 _STREAMING: Final = "SELECT host(client_addr), application_name, sync_state FROM pg_stat_replication"
 _ESTABLISHED: Final = "01"
 
@@ -101,6 +105,14 @@ async def waiting_commit(servers: ProbedServers, primary: str) -> StuckHop | Non
             host = node
     sentence = f"{primary} needed {wanted} to confirm its commits, and was connected to "
     return StuckHop(host, "postgres", f"{sentence}{joined(connected) or 'no standby'}.", "commit-waits")
+
+
+async def read_only_primary(servers: ProbedServers, primary: str) -> StuckHop | None:
+    """Return the stuck hop if the primary is configured to refuse writes. Raises psycopg.Error or OSError."""
+    if not await servers.query_node(primary, _READ_ONLY_DEFAULT):
+        return None
+    sentence = f"PostgreSQL on {primary} was the primary, but default_transaction_read_only was on."
+    return StuckHop(primary, "postgres", sentence, "read-only")
 
 
 async def _output(host: Host, *argv: str) -> str:

@@ -40,6 +40,7 @@ async def find_stuck_hop(cluster: Cluster, layout: HopLayout) -> StuckHop | None
     return (
         # Waiting commits come first, because they fill the pools and so make the hops in front of them fail.
         await probes.waiting_commit(cast("ProbedServers", cluster), view.primary)
+        or await probes.read_only_primary(cast("ProbedServers", cluster), view.primary)
         or await walk.failing_hop()
         or await walk.hop_with_old_connections(standbys)
     )
@@ -112,10 +113,19 @@ class _HopWalk:
                 path += self._path_from(link.receiver, hops_left - 1)
             # A pooler in front of a standby is sound. If a proxy has no better target, the proxy is at fault.
             stays_on_standby = link.host != self.primary and all(later.target.is_local for later in path[1:])
-            if stays_on_standby and len(sender.targets) > 1:
+            if (stays_on_standby or self._leads_to_spare(link)) and len(sender.targets) > 1:
                 path = [replace(link, receiver=None)]
             paths.append(path)
         return max(paths, key=lambda path: (path[-1].host == self.primary, len(path)), default=[])
+
+    def _leads_to_spare(self, link: _HopLink) -> bool:
+        """Return whether a proxy forwards to another instance that merely takes turns with it at a virtual address."""
+        if link.receiver is None or link.receiver.program != link.sender.program:
+            return False
+        hosts = {link.sender.host, link.host}
+        if len(hosts) == 1:
+            return link.receiver.port == link.sender.port
+        return any(hosts <= {mover.host for mover in movers} for movers in self.layout.movers.values())
 
     def _link(self, sender: Hop, target: HopTarget) -> _HopLink:
         holders = (host for host, held in self.addresses.items() if target.address in held)

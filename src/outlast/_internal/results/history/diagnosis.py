@@ -3,6 +3,16 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from enum import IntEnum
+
+
+class Severity(IntEnum):
+    """How bad a log line is, as its points in a ranking. ``FATAL`` is the last output of a unit that has failed."""
+
+    INFO = 0
+    WARNING = 4
+    ERROR = 7
+    FATAL = 11
 
 
 @dataclass(frozen=True, slots=True)
@@ -11,12 +21,22 @@ class QuotedLogLine:
 
     Attributes:
         at_s: When it first appeared, in seconds since the workload started.
+        template: A digest of the line with its numbers, addresses and hosts masked.
+        lasted_s: For how long lines of that template kept recurring.
     """
 
     host: str
     program: str
     at_s: float
     text: str
+    template: str = ""
+    severity: Severity = Severity.INFO
+    lasted_s: float = 0.0
+    times: int = 1
+
+    @property
+    def until_s(self) -> float:
+        return self.at_s + self.lasted_s
 
 
 @dataclass(frozen=True, slots=True)

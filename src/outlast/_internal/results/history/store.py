@@ -164,6 +164,11 @@ def load_run(folder: Path) -> tuple[History, RunDocument]:
         ) from error
 
 
+def load_notes(folder: Path) -> dict[str, JSON]:
+    """Return the notes of a stored run, without reading its operations. Raises HistoryError."""
+    return dict(_read_json(folder / _RUN_FILE)["document"]["notes"])
+
+
 def _load_any_ops(folder: Path) -> Ops:
     stored = folder / _OPS_FILE
     return load_ops(stored) if stored.exists() else read_ops(folder / RECORDINGS)

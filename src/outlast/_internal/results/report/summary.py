@@ -72,7 +72,7 @@ class Explanation:
         checks: The names of the checks that have this cause.
         cause: The cause in complete sentences. If the cause was not identified, this is advice on where to
             look.
-        lines: The log lines that prove the cause. If the cause was not identified, these are the first
+        lines: The log lines that prove the cause. If the cause was not identified, these are the most
             warnings and errors.
         suggestions: The change to try, if one is known.
         standbys: If no failover happened, why each standby was not promoted.

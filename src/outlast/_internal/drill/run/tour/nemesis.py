@@ -61,6 +61,8 @@ class TourNemesis(TourFaults):
             tested = self.proofs.under_test
             if tested and await self._is_new_failure(error):
                 reason = f'the test of "{tested.duty}" on {tested.host} could not go on: {error.message}'
+                if hop := await self.proofs.find_stuck_hop():
+                    reason = f"{reason}. {hop.sentence}".rstrip(".")
                 self.proofs.fail(tested.host, tested.duty, reason)
             raise
 

@@ -140,6 +140,8 @@ class StepProofs:
             reason = f"{reason}. {hop.sentence}".rstrip(".")
         if hop and any(hop.program == carrier.program for carrier in self.step.carriers):
             host, duty = hop.host, (hands_over if hop.problem == "address-kept" else serves)(hop.program)
+        elif hop and hop.problem == "read-only":
+            host, duty = hop.host, TAKES_OVER
         elif hop and hop.problem == "commit-waits" and hop.host != primary:
             host, duty = hop.host, FOLLOWS
         elif hop and hop.problem == "commit-waits" and self.has_timed_out:

@@ -33,8 +33,8 @@ class Cause(Documented):
     Attributes:
         rule: The ID of the cause, usually that of a rule in ``causes.yaml``, or None if it was not identified.
         sentence: The cause in one sentence.
-        lines: The log lines that show the cause, in time order. If no rule matched, the first notable lines in the
-            finding's period.
+        lines: The log lines that show the cause, in time order. If no rule matched, the best of the lines that
+            were new in the finding's period.
         remedy: Advice that is known to help, or None.
         permanent: True if an overloaded machine cannot have produced this cause.
         change: The remedy as new settings for this run's cluster, or None. No run has verified the change.
@@ -45,6 +45,8 @@ class Cause(Documented):
         standbys: If the primary failed and no failover happened, why each standby was not promoted.
         moves: The direction in which ``remedy`` changes each setting, by name: ``raise`` or ``lower``. A setting is
             listed if other advice may recommend the opposite direction.
+        host: The host of the stuck hop, or the node that stayed behind, or "".
+        program: The program of the stuck hop, or "".
     """
 
     rule: str | None = None
@@ -57,15 +59,17 @@ class Cause(Documented):
     risk: str | None = None
     standbys: tuple[StandbyReason, ...] = ()
     moves: Mapping[str, str] = field(default_factory=dict)
+    host: str = ""
+    program: str = ""
 
     def text_lines(self) -> list[str]:
         """Return the sentence, the log lines, each standby's reason, the remedy and its risk as lines of plain text."""
         if self.step:
             heading = f"{NOT_IDENTIFIED}. {self.sentence}" + (
-                " The first notable log lines:" if self.lines else ""
+                " The most notable log lines:" if self.lines else ""
             )
         elif self.rule is None:
-            heading = self.sentence + ("; the first notable log lines:" if self.lines else "")
+            heading = self.sentence + ("; the most notable log lines:" if self.lines else "")
         else:
             heading = f"cause: {self.sentence}"
         remedy = f"suggestion: {self.remedy}".splitlines() if self.remedy else []

@@ -6,7 +6,6 @@ The first rule that matches for the affected node and period gives the cause, an
 from __future__ import annotations
 
 import math
-import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
@@ -17,7 +16,8 @@ from outlast._internal.base.units import NS_PER_S
 from outlast._internal.results.checkers.availability.connections import NEW_CONNECTIONS
 from outlast._internal.results.checkers.base import Finding, Verdict
 from outlast._internal.results.checkers.causes.cause import NOT_IDENTIFIED, Cause
-from outlast._internal.results.checkers.causes.evidence import StandbyReason
+from outlast._internal.results.checkers.causes.evidence import QuotedLine
+from outlast._internal.results.checkers.causes.novelty import LINES_SHOWN, rank_lines, summarise_logs
 from outlast._internal.results.checkers.causes.rule_parts import StandbyRule
 from outlast._internal.results.checkers.causes.rules import CauseRule, LinePattern
 from outlast._internal.results.checkers.causes.search import (
@@ -25,7 +25,6 @@ from outlast._internal.results.checkers.causes.search import (
     HOP_LOG,
     TRAIL_NS,
     LogSearch,
-    quoted_lines,
 )
 from outlast._internal.results.checkers.causes.settings import (
     has_settings,
@@ -41,19 +40,23 @@ from outlast._internal.results.checkers.causes.standbys import (
     standby_reasons,
     with_reasons,
 )
+from outlast._internal.results.checkers.causes.stuck_hop import (
+    STUCK_HOP,
+    blame_read_only_primary,
+    is_refuted,
+    with_stuck_hop,
+)
 from outlast._internal.results.checkers.causes.symptoms import Symptom, symptoms_of
 from outlast._internal.results.checkers.definition import Slowed, definition_of
 from outlast._internal.results.checkers.durability.writes import seconds_in
 from outlast._internal.results.history.coverage import DUTIES
 from outlast._internal.results.history.features import STILL_WORKS
 from outlast._internal.results.history.history import Ending, History, LogExcerpt
+from outlast._internal.results.history.log_summary import LogSummary
 from outlast._internal.results.history.op import NEVER
 from outlast._internal.results.history.programs import PROGRAM_CAUSES
 
 _ROUNDING_NS: Final = NS_PER_S // 1000
-_SEVERE: Final = re.compile(r"\b(?:ERROR|FATAL|PANIC|CRITICAL|WARN(?:ING)?)\b")
-_ROUTINE: Final = re.compile(r"in a read-only transaction|Loop time exceeded|request stats")
-_STUCK_HOP: Final = LinePattern(HOP_LOG, re.compile(r": (?P<hop>.*)"))
 _NO_ELIGIBLE_STANDBY: Final = "no-eligible-standby"
 """The ID of the cause if no rule matches, but each standby has a known reason for not being promoted."""
 _OVERLOAD: Final = Cause(
@@ -85,6 +88,7 @@ class Diagnostician:
         knows_settings: True if ``settings`` is complete, so that a missing setting is unset. False if the value of a
             missing setting is unknown.
         standby_rules: The rules that recognise why the cluster manager did not promote a standby.
+        logs: The summary of the run's logs, or None if it was stored without one.
     """
 
     rules: Sequence[CauseRule] = ()
@@ -94,6 +98,7 @@ class Diagnostician:
     steps: Mapping[str, LinePattern] = field(default_factory=dict)
     knows_settings: bool = True
     standby_rules: Sequence[StandbyRule] = ()
+    logs: LogSummary | None = None
 
     def explained(self, finding: Finding, history: History) -> Finding:
         """Add the cause to a finding, unless it passed, is ``still_works``, or already blames the user's program."""
@@ -126,23 +131,46 @@ class Diagnostician:
             return _NO_FINAL_READ
         symptoms = symptoms_of(finding, history)
         searches = self._searches(symptoms, finding, history)
-        reasons: tuple[StandbyReason, ...] = ()
-        if searches:
-            reasons = standby_reasons(searches[0], self.standby_rules, self.steps.get("detection"), history)
+        cause = self._match_rules(searches, finding, history)
+        if cause.rule in (None, STUCK_HOP):
+            return replace(cause, lines=self._best_lines(cause, symptoms, history))
+        return cause
+
+    def _match_rules(self, searches: Sequence[LogSearch], finding: Finding, history: History) -> Cause:
+        if not searches:
+            return Cause()
+        first, symptom = searches[0], searches[0].symptom
+        if cause := blame_read_only_primary(first):
+            return cause
+        reasons = standby_reasons(first, self.standby_rules, self.steps.get("detection"), history)
         for rule in self.rules:
             for search in searches:
-                applies = self._applies(rule, search.symptom) and fits_reasons(rule.standbys, reasons)
+                applies = self._applies(rule, search) and fits_reasons(rule.standbys, reasons)
                 if applies and (cause := self._proved(rule, search, finding, history)):
-                    return with_reasons(_with_stuck_hop(cause, search), reasons, self.standby_rules)
-        cause = Cause()
-        if searches:
-            logged_ns = {step: searches[0].moment_ns(pattern) for step, pattern in self.steps.items()}
-            cause = _with_stuck_hop(_failover_progress(symptoms[0], history, logged_ns), searches[0])
-            if cause.step in ("election", "promotion") and are_known(reasons):
-                sentence = f"No standby could take over from {symptoms[0].node}; {symptoms[0].outcome}."
-                return with_reasons(Cause(_NO_ELIGIBLE_STANDBY, sentence), reasons, self.standby_rules)
-        cause = replace(cause, lines=quoted_lines(_notable(history, symptoms), history))
+                    return with_reasons(_locate(cause, search), reasons, self.standby_rules)
+        logged_ns = {step: first.moment_ns(pattern) for step, pattern in self.steps.items()}
+        cause = _locate(_failover_progress(symptom, history, logged_ns), first)
+        if cause.step in ("election", "promotion") and are_known(reasons):
+            cause = Cause(
+                _NO_ELIGIBLE_STANDBY, f"No standby could take over from {symptom.node}; {symptom.outcome}."
+            )
         return with_reasons(cause, reasons, self.standby_rules)
+
+    def _best_lines(
+        self, cause: Cause, symptoms: Sequence[Symptom], history: History
+    ) -> tuple[QuotedLine, ...]:
+        """Return the best of the warnings and errors that were new in the symptoms' period, or shortly before it."""
+        if not symptoms:
+            return ()
+        said = [line for line in history.said if line.log != HOP_LOG]
+        logs = self.logs or summarise_logs(said, (), history.start_ns, history.start_ns)
+        from_s = seconds_in(history, min(symptom.start_ns for symptom in symptoms) - TRAIL_NS)
+        until_s = seconds_in(history, max(symptom.end_ns for symptom in symptoms))
+        lines = [
+            line for line in logs.lines if line.severity and line.until_s >= from_s and line.at_s <= until_s
+        ]
+        best = rank_lines(lines, cause.host, cause.program)[:LINES_SHOWN]
+        return tuple(QuotedLine(line.at_s, line.host, line.program, line.text, line.times) for line in best)
 
     def _searches(self, symptoms: Sequence[Symptom], finding: Finding, history: History) -> list[LogSearch]:
         logged = [*history.said, *_fault_lines(history)]
@@ -175,26 +203,20 @@ class Diagnostician:
         moves = moves_of(rule.remedy, settings, is_complete=self.knows_settings)
         return replace(cause, permanent=cause.permanent or is_by_timer, risk=risk, moves=moves)
 
-    def _applies(self, rule: CauseRule, symptom: Symptom) -> bool:
+    def _applies(self, rule: CauseRule, search: LogSearch) -> bool:
+        symptom = search.symptom
         return (
             symptom.kind in rule.explains
             and (not rule.facts or not symptom.facts.isdisjoint(rule.facts))
             and has_settings(rule.settings, self.settings)
+            and not is_refuted(rule, search)
         )
 
 
-def _with_stuck_hop(cause: Cause, search: LogSearch) -> Cause:
-    """Add the hop at which probes found the writes stuck, if the outage went on although there was a primary."""
-    symptom = search.symptom
-    if symptom.kind != "outage" or symptom.facts.isdisjoint({"slow-route", "primary-stayed"}):
-        return cause
-    matched = search.matched([_STUCK_HOP], ())
-    if matched is None:
-        return cause
-    sentence = matched[1]["hop"]
-    if cause.rule is None and cause.step in ("routing", "none"):
-        return Cause("stuck-hop", sentence)
-    return cause if sentence in cause.sentence else replace(cause, sentence=f"{cause.sentence} {sentence}")
+def _locate(cause: Cause, search: LogSearch) -> Cause:
+    if search.symptom.kind == "node-behind":
+        return replace(cause, host=search.symptom.node)
+    return with_stuck_hop(cause, search)
 
 
 def _allowed_wait_s(finding: Finding, symptom: Symptom, history: History) -> float:
@@ -211,23 +233,6 @@ def _allowed_wait_s(finding: Finding, symptom: Symptom, history: History) -> flo
         if slowed is Slowed.SHARE:
             return (1 - finding.limit) * seconds_in(history, history.end_ns)
     return math.inf
-
-
-def _notable(history: History, symptoms: Sequence[Symptom]) -> Iterator[LogExcerpt]:
-    """Yield the warnings and errors that were logged during a symptom's period, or shortly before it.
-
-    The lines are in time order. Routine messages are left out, and so are repeats that differ only in their
-    numbers.
-    """
-    known = set()
-    for line in sorted(history.said, key=lambda line: line.at_ns):
-        text = re.sub(r"\d+", "", line.text)
-        is_in_time = any(symptom.start_ns - TRAIL_NS <= line.at_ns <= symptom.end_ns for symptom in symptoms)
-        if line.log == HOP_LOG:
-            continue
-        if is_in_time and text not in known and _SEVERE.search(text) and not _ROUTINE.search(text):
-            known.add(text)
-            yield line
 
 
 def _fault_lines(history: History) -> Iterator[LogExcerpt]:

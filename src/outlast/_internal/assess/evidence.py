@@ -1,0 +1,49 @@
+"""Gives a finding its final cause and advice, from its own evidence and the assessment's passing runs."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Final
+
+from outlast._internal.assess.outcome import Occurrence, RunOutcome
+from outlast._internal.results.checkers.causes.novelty import is_new
+from outlast._internal.results.checkers.causes.stuck_hop import STUCK_HOP
+from outlast._internal.results.history.diagnosis import QuotedLogLine, Severity
+
+UNDECIDED: Final = "The evidence of this run does not decide the cause."
+
+
+def explain(occurrence: Occurrence, passing: Sequence[RunOutcome]) -> Occurrence:
+    """Return an occurrence with its final cause and advice, and without the log lines that passing runs also have."""
+    lines = tuple(line for line in occurrence.log_lines if _sets_run_apart(line, passing))
+    occurrence = replace(occurrence, log_lines=lines)
+    if occurrence.script_lines:
+        return _blame_script(occurrence)
+    if set(occurrence.rules) - {STUCK_HOP}:
+        return occurrence
+    return replace(occurrence, cause=f"{occurrence.cause} {_conclude(occurrence)}".strip())
+
+
+def _sets_run_apart(line: QuotedLogLine, passing: Sequence[RunOutcome]) -> bool:
+    return line.severity is Severity.FATAL or all(is_new(line, run.log_templates) for run in passing)
+
+
+def _blame_script(occurrence: Occurrence) -> Occurrence:
+    script = occurrence.script_lines[0]
+    occurrence = replace(occurrence, cause=f"{script.sentence} {occurrence.cause}".strip())
+    if occurrence.advice and not occurrence.stuck_host:
+        return occurrence  # the advice is about something else, such as a timeout or asynchronous replication
+    return replace(
+        occurrence, advice=f"Check line {script.line} of {script.path} on {script.host}.", moves={}
+    )
+
+
+def _conclude(occurrence: Occurrence) -> str:
+    """Return what follows from the logs if no known pattern matches. Only a unit that has given up is decisive."""
+    for line in occurrence.log_lines:
+        if line.severity is Severity.FATAL and line.host == occurrence.stuck_host:
+            return (
+                f"The unit of {line.program} on {line.host} failed after it logged: {line.text.rstrip('.')}."
+            )
+    return UNDECIDED

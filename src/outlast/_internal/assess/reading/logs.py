@@ -1,0 +1,93 @@
+"""Adds the stuck program and the new log lines to the findings of a run."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from outlast._internal.assess.outcome import Occurrence, RunOutcome
+from outlast._internal.assess.reading.shown_run import ShownRun
+from outlast._internal.assess.reading.tour import classify_duty
+from outlast._internal.deployment.services import canonical_program
+from outlast._internal.results.checkers.causes.novelty import limit_each_log, rank_lines
+from outlast._internal.results.history.assessment import FindingKind
+from outlast._internal.results.history.diagnosis import QuotedLogLine, Severity
+from outlast._internal.results.history.features import FeatureKind
+from outlast._internal.results.history.log_summary import LogSummary, stored_summary
+from outlast._internal.results.history.store import is_stored, load_notes
+
+_LINES_MAX: Final = 20
+_LINES_PER_LOG: Final = 8
+_NODE_PROGRAMS: Final = ("patroni", "repmgrd", "pg_autoctl", "pgpool", "postgres")
+_PORT_PROGRAMS: Final = ("haproxy", "pgpool", "pgbouncer", "postgres")
+_LOGIN_PROGRAMS: Final = ("pgbouncer", "pgpool", "postgres")
+
+
+def add_log_evidence(outcome: RunOutcome, run: ShownRun) -> RunOutcome:
+    """Return the outcome with evidence for each finding or, if it has none, with its log templates."""
+    summary = _read_summary(run)
+    if not outcome.found:
+        return replace(outcome, log_templates=summary.templates)
+    found = {}
+    for kind, occurrence in outcome.found.items():
+        lines = _lines_of(kind, summary, run)
+        suspects = _suspect_programs(kind, occurrence, outcome)
+        program = occurrence.stuck_program or _choose_program(suspects, occurrence.stuck_host, lines, summary)
+        best = limit_each_log(rank_lines(lines, occurrence.stuck_host, program), _LINES_PER_LOG)
+        found[kind] = replace(occurrence, stuck_program=program, log_lines=tuple(best[:_LINES_MAX]))
+    return replace(outcome, found=found)
+
+
+def _read_summary(run: ShownRun) -> LogSummary:
+    if not run.store or not is_stored(Path(run.store)):
+        return LogSummary()
+    return stored_summary(load_notes(Path(run.store))) or LogSummary()
+
+
+def _lines_of(kind: FindingKind, summary: LogSummary, run: ShownRun) -> list[QuotedLogLine]:
+    """Return the lines that may explain a finding. What began after an outage cannot have caused it."""
+    lines = [replace(line, program=canonical_program(line.program) or line.program) for line in summary.lines]
+    if kind is FindingKind.SLOW_RECOVERY and run.outages:
+        until_s = max(outage.until_s for outage in run.outages)
+        return [line for line in lines if line.at_s <= until_s]
+    return lines
+
+
+def _suspect_programs(kind: FindingKind, occurrence: Occurrence, outcome: RunOutcome) -> Sequence[str]:
+    """Return the programs that share the duty behind a finding, the likeliest first."""
+    failed = [
+        duty for duty in outcome.duties if duty.state == "failed" and classify_duty(duty, outcome) is kind
+    ]
+    subject = failed[0].duty.split()[0] if failed else ""
+    if kind is not FindingKind.FEATURE_LOST:
+        if not occurrence.stuck_host:
+            return ()
+        return (subject,) if canonical_program(subject) else _NODE_PROGRAMS
+    # The name of a feature's duty and the ID of its cause both start with the feature's kind.
+    subject = subject or "".join(occurrence.rules[:1])
+    if subject.startswith((FeatureKind.PORT, "read")):
+        return _PORT_PROGRAMS
+    if subject.startswith((FeatureKind.LOGIN, FeatureKind.DATABASE)):
+        return _LOGIN_PROGRAMS
+    return ("postgres",)
+
+
+def _choose_program(
+    suspects: Sequence[str], host: str, lines: Sequence[QuotedLogLine], summary: LogSummary
+) -> str:
+    """Return the suspect with the best new error, or else the first that runs. Without a host, every host counts."""
+    if len(suspects) <= 1:
+        return "".join(suspects)
+    hosts = [host] if host else list(summary.logs)
+    for line in rank_lines(line for line in lines if line.host in hosts):
+        if line.severity is Severity.FATAL and canonical_program(line.program):
+            return line.program
+        # A server's errors say nothing about the port of a proxy.
+        if line.severity is Severity.ERROR and line.program in suspects and suspects != _PORT_PROGRAMS:
+            return line.program
+    running: set[str] = set()
+    for name in hosts:
+        running.update(map(canonical_program, summary.logs.get(name, ())))
+    return next((program for program in suspects if program in running), "")

@@ -1,0 +1,171 @@
+"""Finds the log lines that are new, and ranks them.
+
+Lines are compared by their templates, in which numbers, addresses and the names of hosts are masked. A message is
+new if the other logs lack its template, or if it is a complaint that kept recurring for much longer than it did there.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import replace
+from typing import Final
+
+from outlast._internal.base.clock import seconds_between
+from outlast._internal.results.history.diagnosis import QuotedLogLine, Severity
+from outlast._internal.results.history.history import LogExcerpt
+from outlast._internal.results.history.log_summary import LogSummary
+
+LINES_SHOWN: Final = 3
+_LINES_PER_LOG: Final = 15
+_RECURRING_S: Final = 10.0
+_PAUSE_S_MAX: Final = 20.0
+"""The longest pause in a message that still keeps recurring. PgBouncer retries a login after 15 s."""
+_SAME_HOST_POINTS: Final = 3
+_SAME_PROGRAM_POINTS: Final = 2
+
+_WORD_WITH_DIGIT: Final = r"\b[^\W\d]*\d[\w.:/-]*"
+_WARNING: Final = re.compile(r"(?i)\b(warn(ing)?|is down)\b")
+_ERROR: Final = re.compile(
+    r"(?i)\b(\w*error|fatal|panic|critical|alert|failed|refused|denied|cannot|could not|unable to"
+    r"|no such|not found|does not|is not a)\b"
+)
+_LOST_PEER: Final = re.compile(
+    r"(?i)connection (refused|reset|to database failed)|timed out|\btimeout\b|no route to|closed the connection"
+    r"|unable to (ping|(re)?connect)|request failed to|no server available"
+)
+"""Matches the errors that any lost peer causes, so that the fault alone may explain them."""
+_ROUTINE: Final = re.compile(
+    r"read-only transaction|database system is|administrator command|STATEMENT:|\.s\.PGSQL|^File \"|^raise "
+    r"|\.history|cannot stat .*[0-9A-F]{24}|MaxRetryError|failed in logger|usermap|Loop time exceeded|request stats"
+)
+"""Matches what sound hosts also log around a failover. A single drill has no passing run to learn that from."""
+_UNIT_STATE: Final = re.compile(r"(?P<unit>\S+)\.service is (?P<state>active|inactive|failed)")
+
+
+def summarise_logs(
+    logged: Sequence[LogExcerpt], hosts: Collection[str], start_ns: int, fault_ns: int
+) -> LogSummary:
+    """Return the templates of some redacted lines, and the lines that are new since a fault.
+
+    Args:
+        logged: The lines from before and after the fault. No repeats may be merged across it.
+        start_ns: The time from which ``at_s`` counts.
+    """
+    masked = re.compile("|".join([*(rf"\b{re.escape(host)}\b" for host in hosts), _WORD_WITH_DIGIT]))
+    before = _merge_repeats([line for line in logged if line.at_ns < fault_ns], masked, start_ns)
+    after = _merge_repeats([line for line in logged if line.at_ns >= fault_ns], masked, start_ns)
+    known = _measure_templates(before)
+    last_outputs = _last_outputs_of_failed_units(after)
+    new = [replace(line, severity=Severity.FATAL) for line in last_outputs]
+    new += [line for line in after if line not in last_outputs and is_new(line, known)]
+    best = limit_each_log(sorted(new, key=_rank), _LINES_PER_LOG)
+    return LogSummary(_measure_templates([*before, *after]), tuple(best))
+
+
+def is_new(line: QuotedLogLine, known: Mapping[str, float]) -> bool:
+    """Return whether a line is new, compared with the ``templates`` of other logs."""
+    if line.template not in known:
+        return True
+    return line.severity > Severity.INFO and line.lasted_s >= 2 * known[line.template] + _RECURRING_S
+
+
+def rank_lines(lines: Iterable[QuotedLogLine], host: str = "", program: str = "") -> list[QuotedLogLine]:
+    """Return one line for each template, the best first.
+
+    A line gains by its severity, by coming from the stuck host and program, and by recurring. Among equals, the
+    earliest wins, because later errors tend to follow from it.
+    """
+    best: dict[str, QuotedLogLine] = {}
+    for line in sorted(lines, key=lambda line: _rank(line, host, program)):
+        best.setdefault(line.template, line)
+    return list(best.values())
+
+
+def limit_each_log(lines: Iterable[QuotedLogLine], count: int) -> list[QuotedLogLine]:
+    """Return the first ``count`` lines of each log, so that a noisy program cannot crowd out the others."""
+    seen: Counter[tuple[str, str]] = Counter()
+    kept = []
+    for line in lines:
+        seen[line.host, line.program] += 1
+        if seen[line.host, line.program] <= count:
+            kept.append(line)
+    return kept
+
+
+def _rank(line: QuotedLogLine, host: str = "", program: str = "") -> tuple[int, float]:
+    points = int(line.severity)
+    if line.lasted_s >= _RECURRING_S:
+        points += 1
+    if line.host == host:
+        points += _SAME_HOST_POINTS
+    if program and line.program.startswith(program) and host in ("", line.host):
+        points += _SAME_PROGRAM_POINTS
+    return -points, line.at_s
+
+
+def _merge_repeats(
+    logged: Iterable[LogExcerpt], masked: re.Pattern[str], start_ns: int
+) -> list[QuotedLogLine]:
+    """Return one line for each period in which a log kept repeating a template."""
+    lines: list[QuotedLogLine] = []
+    latest: dict[tuple[str, str], int] = {}
+    for excerpt in sorted(logged, key=lambda excerpt: excerpt.at_ns):
+        line = _quote(excerpt, masked, start_ns)
+        index = latest.get((line.host, line.template))
+        if index is None or line.at_s - lines[index].until_s > _PAUSE_S_MAX:
+            latest[line.host, line.template] = len(lines)
+            lines.append(line)
+        else:
+            first = lines[index]
+            lasted_s = round(max(first.until_s, line.until_s) - first.at_s, 3)
+            lines[index] = replace(first, lasted_s=lasted_s, times=first.times + line.times)
+    return lines
+
+
+def _quote(excerpt: LogExcerpt, masked: re.Pattern[str], start_ns: int) -> QuotedLogLine:
+    text = " ".join(excerpt.text.split())
+    template = masked.sub("#", f"{excerpt.log} {text}")
+    return QuotedLogLine(
+        excerpt.node,
+        excerpt.log,
+        round(seconds_between(start_ns, excerpt.at_ns), 3),
+        text,
+        template=hashlib.blake2s(template.encode(), digest_size=4).hexdigest(),
+        severity=_severity(text),
+        lasted_s=round(max(0.0, seconds_between(excerpt.at_ns, excerpt.last_ns)), 3),
+        times=excerpt.times,
+    )
+
+
+def _severity(text: str) -> Severity:
+    is_error = _ERROR.search(text)
+    if not (is_error or _WARNING.search(text)) or _ROUTINE.search(text):
+        return Severity.INFO
+    return Severity.ERROR if is_error and not _LOST_PEER.search(text) else Severity.WARNING
+
+
+def _measure_templates(lines: Iterable[QuotedLogLine]) -> dict[str, float]:
+    lengths_s: dict[str, float] = {}
+    for line in lines:
+        lengths_s[line.template] = max(round(line.lasted_s), lengths_s.get(line.template, 0))
+    return lengths_s
+
+
+def _last_outputs_of_failed_units(lines: Sequence[QuotedLogLine]) -> list[QuotedLogLine]:
+    """Return the last error, or else the last line, of each unit that is left failed. systemd logs only a status."""
+    states = {}
+    outputs: dict[tuple[str, str], QuotedLogLine] = {}
+    for line in sorted(lines, key=lambda line: line.until_s):
+        previous = outputs.get((line.host, line.program))
+        if change := _UNIT_STATE.search(line.text):
+            states[line.host, change["unit"]] = change["state"]
+        elif previous is None or line.severity >= previous.severity or line.until_s - previous.until_s > 1:
+            outputs[line.host, line.program] = line
+    last = []
+    for (host, unit), state in states.items():
+        if state == "failed":
+            last += [line for line in outputs.values() if line.host == host and line.program in unit]
+    return last
