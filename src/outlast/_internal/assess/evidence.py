@@ -18,6 +18,7 @@ def explain(occurrence: Occurrence, passing: Sequence[RunOutcome]) -> Occurrence
     """Return an occurrence with its final cause and advice, and without the log lines that passing runs also have."""
     lines = tuple(line for line in occurrence.log_lines if _sets_run_apart(line, passing))
     occurrence = replace(occurrence, log_lines=lines)
+    occurrence = _without_harmless_script_lines(occurrence, passing)
     if occurrence.script_lines:
         return _blame_script(occurrence)
     if set(occurrence.rules) - {STUCK_HOP}:
@@ -27,6 +28,12 @@ def explain(occurrence: Occurrence, passing: Sequence[RunOutcome]) -> Occurrence
 
 def _sets_run_apart(line: QuotedLogLine, passing: Sequence[RunOutcome]) -> bool:
     return line.severity is Severity.FATAL or all(is_new(line, run.log_templates) for run in passing)
+
+
+def _without_harmless_script_lines(occurrence: Occurrence, passing: Sequence[RunOutcome]) -> Occurrence:
+    harmless = {place for run in passing for place in run.failed_script_lines}
+    lines = [line for line in occurrence.script_lines if f"{line.path}:{line.line}" not in harmless]
+    return replace(occurrence, script_lines=tuple(lines))
 
 
 def _blame_script(occurrence: Occurrence) -> Occurrence:

@@ -87,6 +87,7 @@ class RunOutcome:
         server_review: What SQL checks found on the servers before the faults.
         seen: The summary of each check that did not pass, whether or not it is a finding.
         detour: The node that a step of the tour lost instead of its own, or "".
+        failed_script_lines: Each line of the user's scripts that failed during the workload, as ``PATH:LINE``.
         log_templates: If the run has no finding, the ``templates`` of its ``LogSummary``.
     """
 
@@ -126,6 +127,7 @@ class RunOutcome:
     server_review: tuple[ReviewItem, ...] = ()
     seen: tuple[str, ...] = ()
     detour: str = ""
+    failed_script_lines: tuple[str, ...] = ()
     log_templates: Mapping[str, float] = field(default_factory=dict)
 
     @property

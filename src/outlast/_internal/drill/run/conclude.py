@@ -33,7 +33,7 @@ from outlast._internal.drill.run.operator import operator_actions
 from outlast._internal.drill.run.prepare import PreparedDrill, prepared_again, priorities
 from outlast._internal.drill.run.request import RunRequest
 from outlast._internal.drill.run.stated_limits import unjudged_limits
-from outlast._internal.drill.run.stored_configuration import without_secrets
+from outlast._internal.drill.run.stored_configuration import known_secrets, without_secrets
 from outlast._internal.drill.workloads import WORKLOADS
 from outlast._internal.drill.workloads.config import WorkerConfig
 from outlast._internal.drill.workloads.programs import ProgramRun, RunsProgram
@@ -41,7 +41,7 @@ from outlast._internal.lab.clusters.health import wait_until_healthy
 from outlast._internal.lab.clusters.stopped_members import start_stopped
 from outlast._internal.lab.clusters.versions import postgres_version, versions
 from outlast._internal.lab.interfaces.base import Cluster
-from outlast._internal.lab.interfaces.hooks import HasRunNotes
+from outlast._internal.lab.interfaces.hooks import HasRunNotes, TracesScripts
 from outlast._internal.lab.interfaces.remote import require_sound_route
 from outlast._internal.lab.routes.registry import outage_model
 from outlast._internal.results.checkers.availability.rejoin import healthy_again_s, last_healing_ns
@@ -80,6 +80,7 @@ from outlast._internal.results.history.history import (
 from outlast._internal.results.history.lateness import Lateness
 from outlast._internal.results.history.log_summary import LOG_SUMMARY
 from outlast._internal.results.history.reading import read_ops
+from outlast._internal.results.history.scripts import SCRIPTS
 from outlast._internal.results.history.store import RECORDINGS, RunDocument, save_run
 from outlast._internal.results.report.findings import finding_document
 from outlast._internal.results.report.postgresql_version import UPGRADED_FROM
@@ -258,6 +259,9 @@ async def _stored_logs(cluster: Cluster, folder: Path, record: RunRecord) -> dic
     """Store the cluster's logs, and return the run's notes about them."""
     notes = await collect_logs(cluster, folder, record.start_ns, record.faults)
     await asyncio.to_thread(store_logs, cluster, folder)
+    if isinstance(cluster, TracesScripts):
+        calls = await asyncio.to_thread(cluster.script_calls, record.start_ns, known_secrets(cluster))
+        notes[SCRIPTS] = [call.to_document() for call in calls]
     summary = await asyncio.to_thread(summarise_run, cluster, record.start_ns, record.faults)
     notes[LOG_SUMMARY] = summary.to_document()
     return {**notes, **cluster.run_notes} if isinstance(cluster, HasRunNotes) else notes

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Protocol, runtime_checkable
 
 from outlast._internal.base.documents import JSON
 from outlast._internal.lab.hosts.base import Host, Program
+from outlast._internal.results.history.scripts import ScriptCall
 
 
 @runtime_checkable
@@ -15,6 +16,15 @@ class HasRunNotes(Protocol):
     """A cluster that adds entries to each stored run, such as the settings that explain a failure."""
 
     run_notes: Mapping[str, JSON]
+
+
+@runtime_checkable
+class TracesScripts(Protocol):
+    """A cluster that records what the user's scripts do."""
+
+    def script_calls(self, start_ns: int, secrets: Sequence[str]) -> list[ScriptCall]:
+        """Return the calls in order, timed from ``start_ns``, without ``secrets`` or any other secret."""
+        ...
 
 
 @runtime_checkable

@@ -17,6 +17,7 @@ from outlast._internal.results.report.lines import VERDICT_STYLES, Lines
 from outlast._internal.results.report.program import unobserved_failures
 from outlast._internal.results.report.refusals import Refusal
 from outlast._internal.results.report.run_report import FaultReport, RunReport, lateness_words
+from outlast._internal.results.report.scripts import call_lines
 
 EVIDENCE_MAX: Final = 5
 REFUSALS_MAX: Final = 5
@@ -34,7 +35,11 @@ def add_details(out: Lines, run: RunReport) -> None:
     _workload(out, run)
     _cluster(out, run)
     logs = [*log_lines(run.logs), *(f"  {note}" for note in (run.logs.notes if run.logs else ()))]
-    for heading, lines in (("Logs", logs), ("Settings", difference_lines(run.differences or ()))):
+    for heading, lines in (
+        ("Scripts", call_lines(run.scripts)),
+        ("Logs", logs),
+        ("Settings", difference_lines(run.differences or ())),
+    ):
         if lines:
             out.heading(heading)
         for line in lines:

@@ -32,6 +32,7 @@ from outlast._internal.results.history.fast_forward import is_fast_forwarded
 from outlast._internal.results.history.history import FaultRecord, History
 from outlast._internal.results.history.op import Outcome
 from outlast._internal.results.history.review import SERVER_REVIEW
+from outlast._internal.results.history.scripts import SCRIPTS, ScriptCall, stored_calls
 from outlast._internal.results.history.store import RunDocument
 from outlast._internal.results.report.connections import ConnectionCounts
 from outlast._internal.results.report.fault_report import ending_note, span
@@ -216,6 +217,7 @@ class RunReport:
     """Whether the detection of a powered-off node was skipped, which makes downtime and availability optimistic."""
     load_end: LoadEnd | None = None
     logs: ClusterLogs | None = None
+    scripts: tuple[ScriptCall, ...] = field(default=(), kw_only=True)
     lab_differences: tuple[LabDifference, ...] = ()
     """How the lab differed from the files that it was imported from."""
     connect_outage_s: float | None = None
@@ -285,6 +287,8 @@ class RunReport:
             "transitions differences logs refused lateness program checks",
             differences=run_entries(self.lab_differences, self.differences),
         )
+        if self.scripts:
+            document |= document_of(self, SCRIPTS)
         if self.server_review:
             document[SERVER_REVIEW] = self.server_review
         return document | document_of(self, "*expectation" if self.soak is None else "soak *expectation")
@@ -347,6 +351,7 @@ def run_report(history: History, document: RunDocument, store: Path) -> RunRepor
         differences=stored_differences(notes),
         lab_differences=differences_in(document.cluster),
         logs=stored_logs(notes),
+        scripts=stored_calls(notes),
         picture=picture(history, has_leader=_has_leader(document)),
         postgresql=PostgresqlVersion.of(document.versions, document.cluster),
         versions=program_versions(document.versions),

@@ -27,6 +27,7 @@ from outlast._internal.results.report.run_details import (
     operator_lines,
 )
 from outlast._internal.results.report.run_report import RunReport
+from outlast._internal.results.report.scripts import notable_sentences
 from outlast._internal.results.report.suggestions import Suggestion, suggestions_for
 from outlast._internal.results.report.suite_report import SKIPPED, MemberReport, SkippedReport, SuiteReport
 from outlast._internal.results.report.summary import RunSummary, summarize
@@ -67,6 +68,8 @@ def print_verdict(console: Console, run: RunReport, reference: str = "") -> None
     _fields(out, "Operator action", actions)
     if summary.split_brain.verdict is not Verdict.FAIL:
         _fields(out, "Two primaries", [period.summary for period in run.two_primaries[:1]])
+    if run.verdict is not Verdict.PASS:
+        _fields(out, "Scripts", notable_sentences(run.scripts, run.faults))
     _explanations(out, summary)
     add_differences(out, run.lab_differences, brief=True)
     out.line()

@@ -17,7 +17,7 @@ from typing import Final, NoReturn
 
 from outlast._internal.deployment.formats.units import STOPPED, listed_units
 from outlast._internal.places.as_written.guest import processes
-from outlast._internal.places.as_written.guest.journal import UNSUPPORTED, log
+from outlast._internal.places.as_written.guest.journal import UNSUPPORTED, log, script_watch
 from outlast._internal.places.as_written.guest.manager import ServiceManager
 from outlast._internal.places.as_written.guest.processes import Launch
 
@@ -73,7 +73,7 @@ async def carry_out(manager: ServiceManager, argv: list[str], caller: Launch) ->
             # lets the command finish.
             case "systemctl" | "service":
                 words = arguments if name == "systemctl" else arguments[::-1]
-                status, text = await asyncio.shield(_systemctl(manager, words))
+                status, text = await asyncio.shield(_systemctl(manager, words, caller))
                 os.write(caller.streams[1], b"" if {"-q", "--quiet"} & set(words) else text.encode())
                 return status
             case "modprobe":
@@ -164,7 +164,7 @@ async def _su(arguments: list[str], caller: Launch) -> int:
     )
 
 
-async def _systemctl(manager: ServiceManager, arguments: list[str]) -> tuple[int, str]:
+async def _systemctl(manager: ServiceManager, arguments: list[str], caller: Launch) -> tuple[int, str]:
     verb, *names = [
         argument.removesuffix(".service") for argument in arguments if not argument.startswith("-")
     ] or [""]
@@ -175,14 +175,16 @@ async def _systemctl(manager: ServiceManager, arguments: list[str]) -> tuple[int
         return 0, ""
     if not names:
         raise getopt.GetoptError(f"{verb} without a unit")
-    results = [await _control(manager, verb, name) for name in names]
+    results = [await _control(manager, verb, name, caller) for name in names]
     return max(status for status, _ in results), "".join(f"{text}\n" for _, text in results if text)
 
 
-async def _control(manager: ServiceManager, verb: str, name: str) -> tuple[int, str]:
+async def _control(manager: ServiceManager, verb: str, name: str, caller: Launch) -> tuple[int, str]:
     if (service := manager.find(name)) is None:
         return 5, f"Unit {name}.service not found."
     name, worked = service.unit.name, True
+    if verb in ("stop", "start", "restart", "reload-or-restart"):
+        script_watch().note_unit(caller.callers, name, is_stopped=verb == "stop")
     match verb:
         case "is-active" | "status":
             running = " (running)" if verb == "status" and service.pid else ""

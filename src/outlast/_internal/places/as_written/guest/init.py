@@ -24,6 +24,7 @@ from outlast._internal.lab.hosts.agent import syscalls
 from outlast._internal.places.as_written.guest import commands, journal, processes
 from outlast._internal.places.as_written.guest.client import CONTROL
 from outlast._internal.places.as_written.guest.manager import ServiceManager
+from outlast._internal.places.as_written.guest.script_watch import MARKS
 
 SETTINGS: Final = "/etc/outlast/init.json"
 INSTALLED: Final = "/etc/outlast/installed"
@@ -31,6 +32,8 @@ INSTALLED: Final = "/etc/outlast/installed"
 
 It does not exist at the first boot. Outlast then starts the services itself, in the order that a new cluster needs.
 """
+TRACED: Final = "/etc/outlast/traced"
+"""A marker file that exists if any script of the host has marks."""
 BOOTED: Final = "run/outlast/booted"
 """A marker file that is created once all services of this boot have started or failed."""
 _WATCHDOG: Final = Path("/dev/watchdog")
@@ -62,7 +65,7 @@ def main() -> None:
 async def _serve(settings: InitSettings) -> None:
     loop, manager = asyncio.get_running_loop(), ServiceManager()
     loop.add_signal_handler(signal.SIGCHLD, processes.reap)
-    for directory in ("/run/outlast", *settings["directories"]):
+    for directory in ("/run/outlast", MARKS, *settings["directories"]):
         with contextlib.suppress(OSError):  # a program that needs the directory reports the error
             Path(directory).mkdir(parents=True, exist_ok=True)
     for path, target in settings["links"].items():
@@ -79,6 +82,8 @@ async def _serve(settings: InitSettings) -> None:
     listener.listen(64)
     async with asyncio.TaskGroup() as tasks:
         tasks.create_task(journal.serve_syslog())
+        if Path(TRACED).exists():
+            tasks.create_task(journal.script_watch().serve())
         if settings["logs"]:
             tasks.create_task(journal.follow_files(settings["logs"]))
         tasks.create_task(_start_services(manager, is_installed=is_installed))
@@ -118,7 +123,9 @@ async def _answer(manager: ServiceManager, connection: socket.socket) -> None:
             opened.callback(os.close, stream)
         request = ast.literal_eval(message.decode())
         pid, _, _ = struct.unpack("3i", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
-        caller = processes.Launch(streams, "root", request["cwd"], request["env"], processes.mark_of(pid))
+        caller = processes.Launch(
+            streams, "root", request["cwd"], request["env"], processes.mark_of(pid), processes.callers_of(pid)
+        )
         job = asyncio.create_task(commands.carry_out(manager, request["argv"], caller))
         both = (job, asyncio.create_task(_readable(connection)))
         for unfinished in (await asyncio.wait(both, return_when=asyncio.FIRST_COMPLETED))[1]:

@@ -20,6 +20,7 @@ from typing import Final
 
 from outlast._internal.base.polling import until_tick_s
 from outlast._internal.deployment.formats.units import Unit
+from outlast._internal.places.as_written.guest.script_watch import TRACE_LOG, ScriptWatch
 
 FOLLOW_S: Final = 0.25
 FAILED: Final = "failed-units"
@@ -58,10 +59,18 @@ def unit_log(unit: Unit) -> str:
     return log_name(program if program in _NAMES else unit.name)
 
 
+@cache
+def script_watch() -> ScriptWatch:
+    """Return the host's one watcher of scripts."""
+    return ScriptWatch(lambda record: os.write(1, f"{TRACE_LOG}\t{record}\n".encode()))
+
+
 def log(name: str, text: str) -> None:
     """Add lines to a log."""
     for line in filter(None, text.splitlines()):
         os.write(1, f"{name}\t{line[:2000]}\n".encode(errors="replace"))
+        if name not in (UNSUPPORTED, "systemd"):
+            script_watch().note_output(line)
         if name != UNSUPPORTED and (missing := _NOT_FOUND.search(line[-200:])):
             log(UNSUPPORTED, missing[0])
 

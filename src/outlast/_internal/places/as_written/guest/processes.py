@@ -33,6 +33,7 @@ _CHECK_THEIR_USER: Final = ("pgbouncer", "pg_ctlcluster")
 If started as root, they would call setuid themselves, and then notice that it has no effect in the sandbox.
 """
 _exits: dict[int, asyncio.Future[int]] = {}
+_callers: dict[int, tuple[int, ...]] = {}
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,6 +43,7 @@ class Launch:
     Attributes:
         streams: The file descriptors for stdin, stdout and stderr.
         mark: The number that identifies the program's systemd unit, or 0 if it has none. Child processes inherit it.
+        callers: The process that asked for the program, as with sudo, and its ancestors.
     """
 
     streams: Sequence[int]
@@ -49,12 +51,14 @@ class Launch:
     cwd: str = "/"
     env: Mapping[str, str] = field(default_factory=dict)
     mark: int = 0
+    callers: tuple[int, ...] = ()
 
 
 def spawn(argv: Sequence[str], launch: Launch) -> int:
     """Start a program in a new session, and return its PID. The child exits with 127 if the program cannot run."""
     if pid := os.fork():
         _exits[pid] = asyncio.get_running_loop().create_future()
+        _callers[pid] = launch.callers
         return pid
     try:
         for place, stream in enumerate(launch.streams):
@@ -117,8 +121,19 @@ def reap() -> None:
     """Collect every process that has exited."""
     with contextlib.suppress(ChildProcessError):
         while (exited := os.waitpid(-1, os.WNOHANG))[0]:
+            _callers.pop(exited[0], None)
             if waiting := _exits.pop(exited[0], None):
                 waiting.set_result(os.waitstatus_to_exitcode(exited[1]))
+
+
+def callers_of(pid: int) -> tuple[int, ...]:
+    """Return a process and its ancestors. A program that was run through sudo descends from the caller of sudo."""
+    ancestors = []
+    with contextlib.suppress(OSError):
+        while pid > 1:
+            ancestors += [pid, *_callers.get(pid, ())]
+            pid = int(Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()[1])
+    return tuple(ancestors)
 
 
 def mark_of(pid: int) -> int:

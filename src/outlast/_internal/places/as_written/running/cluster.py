@@ -6,14 +6,16 @@ import asyncio
 import contextlib
 import errno
 import os
-from collections.abc import Collection, Coroutine, Iterable, Mapping
+from collections.abc import Collection, Coroutine, Iterable, Mapping, Sequence
 from dataclasses import replace
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any, Final
 
 import psycopg
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
+from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
 from outlast._internal.base.config.drill import DrillSpec
 from outlast._internal.base.documents import JSON
@@ -33,6 +35,7 @@ from outlast._internal.lab.interfaces.kept_probes import keeping_probes
 from outlast._internal.lab.interfaces.patience import probing
 from outlast._internal.lab.interfaces.wait import accepted, wait_for, wait_until_ready
 from outlast._internal.places.as_written.guest.journal import FAILED, UNSUPPORTED
+from outlast._internal.places.as_written.guest.script_watch import TRACE_LOG
 from outlast._internal.places.as_written.production.named_features import NamedFeatures
 from outlast._internal.places.as_written.running import archiver, faults, rejoin, returning_services
 from outlast._internal.places.as_written.running.control import HostControl
@@ -41,6 +44,7 @@ from outlast._internal.places.as_written.running.hop_layout import current_layou
 from outlast._internal.places.as_written.running.runbook import LabRunbook
 from outlast._internal.places.as_written.running.server_review import server_review_notes
 from outlast._internal.places.as_written.sandbox import hosts
+from outlast._internal.places.as_written.sandbox.script_calls import TracedHost, read_calls
 from outlast._internal.places.as_written.section import ROUTE
 from outlast._internal.postgres.features.primary import PrimarySession
 from outlast._internal.postgres.features.servers import FeaturedServers
@@ -57,6 +61,7 @@ from outlast._internal.postgres.servers.start_time import SERVER_START
 from outlast._internal.results.history.cluster_logs import LOG_RULES
 from outlast._internal.results.history.features import FeatureKind
 from outlast._internal.results.history.rule_settings import RULE_SETTINGS
+from outlast._internal.results.history.scripts import ScriptCall
 from outlast._internal.results.history.server_names import note_servers
 
 PROBE_S: Final = 2.0
@@ -279,8 +284,15 @@ class StackCluster(HostControl, FeaturedServers):
         return {
             path.stem: path
             for path in sorted(self.lab.hosts[node].folder.glob("log/*.log"))
-            if path.stem != FAILED
+            if path.stem not in (FAILED, TRACE_LOG)
         }
+
+    def script_calls(self, start_ns: int, secrets: Sequence[str]) -> list[ScriptCall]:
+        started = datetime.now(UTC) - timedelta(seconds=seconds_between(start_ns, now_ns()))
+        calls = []
+        for name, host in self.lab.hosts.items():
+            calls += read_calls(TracedHost(name, host.folder, self.services(name)), started, secrets)
+        return sorted(calls, key=lambda call: call.at_s)
 
     def routes(self) -> tuple[RouteView, ...]:
         """Return the connection strings that clients use. Host names are resolved to their addresses in the lab."""

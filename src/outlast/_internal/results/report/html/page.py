@@ -46,6 +46,7 @@ from outlast._internal.results.report.html.pictures import (
 )
 from outlast._internal.results.report.html.series import op_times
 from outlast._internal.results.report.run_report import run_report
+from outlast._internal.results.report.scripts import call_lines
 from outlast._internal.results.report.summary import summarize
 
 EVIDENCE_SHOWN: Final = 5
@@ -135,6 +136,7 @@ def run_page(history: History, document: RunDocument, folder: Path) -> str:
         configuration=configuration_folder(str(folder)),
         summary=summarize(run),
         excerpts=_excerpts(history),
+        scripts=call_lines(run.scripts),
         figures=figures(run),
         story=moments,
         charts=charts,

@@ -1,0 +1,35 @@
+"""Adds the lines of the user's scripts that can explain them to a run's findings."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from outlast._internal.assess.outcome import RunOutcome
+from outlast._internal.assess.reading.shown_run import ShownRun
+from outlast._internal.results.history.assessment import FindingKind
+from outlast._internal.results.report.scripts import Symptom, explaining_lines
+
+_STUCK_KINDS: Final = (
+    FindingKind.NO_FAILOVER,
+    FindingKind.NO_REJOIN,
+    FindingKind.FEATURE_LOST,
+    FindingKind.SLOW_RECOVERY,
+)
+"""The findings in which something was left undone. A failed script does not show why writes were lost."""
+
+
+def add_script_lines(outcome: RunOutcome, run: ShownRun) -> RunOutcome:
+    """Return the outcome with the ``script_lines`` of its findings, whose stuck hops must be known by now."""
+    found = dict(outcome.found)
+    for kind in found.keys() & _STUCK_KINDS:
+        occurrence = found[kind]
+        symptom = Symptom(occurrence.stuck_host, occurrence.stuck_program)
+        if kind is FindingKind.SLOW_RECOVERY and run.has_recovered_unaided:
+            symptom = replace(symptom, recovered_s=max(outage.until_s for outage in run.outages))
+        found[kind] = replace(occurrence, script_lines=explaining_lines(run.scripts, run.faults, symptom))
+    failed = set()
+    for call in run.scripts:
+        if call.at_s >= 0:
+            failed |= {f"{call.path}:{step.line}" for step in call.steps if step.exit_code}
+    return replace(outcome, found=found, failed_script_lines=tuple(sorted(failed)))
