@@ -55,6 +55,7 @@ async def test_each_hop_behind_a_virtual_address_is_blamed_for_its_own_mistake(r
     for blamed, file, edit, words in [
         ("db1 haproxy misrouted", HAPROXY, "s/2.13:/2.33:/", "192.0.2.33:6432 (no host's address)"),
         ("db1 haproxy misrouted", HAPROXY, "s/2.13:6432/2.13:6000/", "192.0.2.13:6000"),
+        ("db1 haproxy misrouted", HAPROXY, "s/2.13:6432/2.13/", "192.0.2.13:5000"),
         ("db1 haproxy reaches-standby", HAPROXY, "s|/primary|/health|", ""),
         ("db1 haproxy fails", HAPROXY, "/db3/s/8008/8009/", "PgBouncer on db3, worked"),
         ("db3 pgbouncer fails", "/etc/pgbouncer/userlist.txt", "s/example-app/old/", "authentication failed"),

@@ -84,13 +84,13 @@ def test_a_demotion_is_the_cause_only_on_the_primary_and_when_the_outage_begins(
     assert cause_of(outage(LogExcerpt(s(at_s), node, "patroni", DEMOTION))).rule == rule
 
 
-def test_without_a_rule_the_cause_is_not_identified_and_the_first_errors_are_shown() -> None:
+def test_without_a_rule_the_cause_is_not_identified_and_the_new_errors_are_shown() -> None:
     earlier = LogExcerpt(s(3), "n1", "patroni", "ERROR: long before")
     cause = cause_of(
         outage(ECHO, earlier, LogExcerpt(s(20), "n1", "postgresql", "[9] PANIC:  something new"))
     )
     assert (cause.rule, cause.step, cause.remedy) == (None, "detection", None)
-    assert [(line.at_s, line.times) for line in cause.lines] == [(20, 1), (21, 66)]
+    assert [(line.at_s, line.times) for line in cause.lines] == [(20, 1)]
 
 
 @pytest.mark.parametrize(

@@ -9,19 +9,20 @@ from outlast._internal.drill.run.blame import hop_line
 from outlast._internal.drill.run.cause_rules import rules_of
 from outlast._internal.lab.interfaces.hops import StuckHop
 from outlast._internal.results.checkers.availability.outage import Outage
+from outlast._internal.results.checkers.base import Finding, Verdict
 from outlast._internal.results.checkers.causes.diagnosis import Diagnostician
 from outlast._internal.results.history.history import LogExcerpt
 
 RETRIES = LogExcerpt(s(25), "n2", "pgbouncer", "server login has been failing", 9, s(39))
 
 
-def cause_of(*said):
+def cause_of(*said, settings=()):
     """Explain an outage from 20 s to 40 s, in which n2 is promoted at 24 s."""
     probes = [seen(0, "n1", "primary", 1), seen(20.2, "n1", "", 0), seen(24, "n2", "primary", 2)]
     rows = [*steady(19, 20), *refused(20, 40), *steady(40, 41, start=500)]
     story = Story(rows, faults=[fault(20, "host_power_off")], observations=probes, end=41)
     history = replace(story.history(), said=said)
-    diagnostician = Diagnostician(rules_of("streaming"), {"route": "pgbouncer"})
+    diagnostician = Diagnostician(rules_of("streaming"), {"route": "pgbouncer", **dict(settings)})
     return diagnostician.cause_of(Outage("append", 5).check(history, 0), history)
 
 
@@ -33,11 +34,54 @@ def cause_of(*said):
         ("old-connections", [], "pooler-waits-on-old-primary"),
         ("fails", [RETRIES], "pooler-login-retry"),
         ("fails", [], "stuck-hop"),
+        ("read-only", [RETRIES], "read-only-primary"),
     ],
 )
 def test_the_hop_is_named_once_and_a_broken_one_is_not_called_slow(problem, logged, rule):
     cause = cause_of(hop_line(StuckHop("n2", "pgbouncer", "Seen: {this}.", problem), s(38)), *logged)
     assert (cause.rule, cause.sentence.count("Seen: {this}.")) == (rule, 1)
+
+
+@pytest.mark.parametrize(("host", "is_advised"), [("n1", True), ("n2", False)])
+def test_starting_at_boot_is_advised_only_for_a_host_that_had_to_boot(host, is_advised):
+    cause = cause_of(hop_line(StuckHop(host, "pgbouncer", "Seen.", "down"), s(38)))
+    assert ("starts at boot" in str(cause.remedy), cause.host, cause.program) == (
+        is_advised,
+        host,
+        "pgbouncer",
+    )
+
+
+def test_a_timer_that_ran_out_long_ago_is_not_the_cause():
+    hop = hop_line(StuckHop("n2", "pgbouncer", "Seen."), s(38))
+    cause = cause_of(hop, RETRIES, settings={"pgbouncer.server_login_retry": "1"})
+    assert (cause.rule, cause.remedy) == ("stuck-hop", None)
+
+
+@pytest.mark.parametrize(("host", "rule"), [("n1", "service-not-restarted"), ("n3", "hop-misrouted")])
+def test_the_fault_is_only_the_trigger_if_another_host_is_stuck(host, rule):
+    stop = replace(fault(20, "service_stop"), params={"process": "keepalived"}, healed_ns=s(40))
+    probes = [seen(at_s, "n2", "primary", 1) for at_s in (0, 30)]
+    rows = [*steady(19, 20), *refused(20, 40), *steady(40, 41, start=500)]
+    history = Story(rows, faults=[stop], observations=probes, end=41).history()
+    history = replace(history, said=(hop_line(StuckHop(host, "haproxy", "Seen.", "misrouted"), s(38)),))
+    assert (
+        Diagnostician(rules_of("streaming")).cause_of(Outage("append", 5).check(history, 0), history).rule
+        == rule
+    )
+
+
+def test_no_node_is_to_be_rebuilt_while_the_primary_is_read_only():
+    forked = LogExcerpt(
+        s(38), "n1", "postgresql", "new timeline 2 forked off current database system timeline 1"
+    )
+    hop = hop_line(StuckHop("n2", "postgres", "Seen.", "read-only"), s(25))
+    history = Story(
+        steady(19, 20), faults=[fault(20)], observations=[seen(0, "n1", "primary", 1)], end=41
+    ).history()
+    finding = Finding("recovery", Verdict.FAIL, "n1 is not streaming")
+    cause = Diagnostician(rules_of("streaming")).cause_of(finding, replace(history, said=(hop, forked)))
+    assert (cause.rule, cause.host) == ("read-only-primary", "n2")
 
 
 def test_a_hop_from_another_outage_explains_nothing():

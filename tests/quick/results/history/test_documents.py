@@ -35,6 +35,8 @@ def test_keys_are_written_in_the_order_asked_for():
         "risk",
         "standbys",
         "moves",
+        "host",
+        "program",
         "name",
     ]
     assert (document["label"], document["name"]) == ("fail", "other")

@@ -10,8 +10,10 @@ from typing import Final
 from outlast._internal.assess.outcome import Occurrence, RunOutcome
 from outlast._internal.assess.reading.shown_run import ShownRun
 from outlast._internal.assess.reading.tour import classify_duty
+from outlast._internal.base.units import NS_PER_S
 from outlast._internal.deployment.services import canonical_program
 from outlast._internal.results.checkers.causes.novelty import limit_each_log, rank_lines
+from outlast._internal.results.checkers.causes.search import LEAD_NS
 from outlast._internal.results.history.assessment import FindingKind
 from outlast._internal.results.history.diagnosis import QuotedLogLine, Severity
 from outlast._internal.results.history.features import FeatureKind
@@ -33,10 +35,13 @@ def add_log_evidence(outcome: RunOutcome, run: ShownRun) -> RunOutcome:
     found = {}
     for kind, occurrence in outcome.found.items():
         lines = _lines_of(kind, summary, run)
-        suspects = _suspect_programs(kind, occurrence, outcome)
-        program = occurrence.stuck_program or _choose_program(suspects, occurrence.stuck_host, lines, summary)
-        best = limit_each_log(rank_lines(lines, occurrence.stuck_host, program), _LINES_PER_LOG)
-        found[kind] = replace(occurrence, stuck_program=program, log_lines=tuple(best[:_LINES_MAX]))
+        host, program = occurrence.stuck_host, occurrence.stuck_program
+        if not program:
+            program = _choose_program(_suspect_programs(kind, occurrence, outcome), host, lines, summary)
+            if kind is FindingKind.NO_REJOIN and (server := _find_refusing_server(host, lines)):
+                host, program = server, "postgres"
+        best = limit_each_log(rank_lines(lines, host, program), _LINES_PER_LOG)[:_LINES_MAX]
+        found[kind] = replace(occurrence, stuck_host=host, stuck_program=program, log_lines=tuple(best))
     return replace(outcome, found=found)
 
 
@@ -47,12 +52,25 @@ def _read_summary(run: ShownRun) -> LogSummary:
 
 
 def _lines_of(kind: FindingKind, summary: LogSummary, run: ShownRun) -> list[QuotedLogLine]:
-    """Return the lines that may explain a finding. What began after an outage cannot have caused it."""
+    """Return the lines that may explain a finding. For an outage, they are those of its period."""
     lines = [replace(line, program=canonical_program(line.program) or line.program) for line in summary.lines]
     if kind is FindingKind.SLOW_RECOVERY and run.outages:
+        from_s = min(outage.from_s or 0.0 for outage in run.outages) - LEAD_NS / NS_PER_S
         until_s = max(outage.until_s for outage in run.outages)
-        return [line for line in lines if line.at_s <= until_s]
+        return [line for line in lines if line.until_s >= from_s and line.at_s <= until_s]
     return lines
+
+
+def _find_refusing_server(node: str, lines: Sequence[QuotedLogLine]) -> str | None:
+    """Return the host of the server whose refusal a node's errors repeat. A wrong password is the node's own fault."""
+    errors = [line for line in lines if line.severity >= Severity.ERROR]
+    relayed = "\n".join(line.text.partition(" failed: ")[2] for line in errors if line.host == node)
+    for line in errors:
+        refusal = line.text.partition("FATAL: ")[2]
+        is_servers = refusal and line.program == "postgres" and line.host != node
+        if is_servers and refusal in relayed and "authentication failed" not in refusal:
+            return line.host
+    return None
 
 
 def _suspect_programs(kind: FindingKind, occurrence: Occurrence, outcome: RunOutcome) -> Sequence[str]:

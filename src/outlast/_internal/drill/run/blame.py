@@ -6,6 +6,7 @@ import asyncio
 import logging
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from outlast._internal.base.clock import now_ns
@@ -19,15 +20,18 @@ from outlast._internal.lab.clusters.service_registry import log_files
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.hooks import HasSideLogs
 from outlast._internal.lab.interfaces.hops import ProbesHops, StuckHop
-from outlast._internal.results.checkers.causes.novelty import rank_lines, summarise_logs
+from outlast._internal.results.checkers.causes.novelty import (
+    PAUSE_S_MAX,
+    RECURRING_S,
+    rank_lines,
+    summarise_logs,
+)
 from outlast._internal.results.checkers.causes.search import HOP_LOG
-from outlast._internal.results.history.diagnosis import Severity
+from outlast._internal.results.history.diagnosis import QuotedLogLine, Severity
 from outlast._internal.results.history.history import FaultRecord, LogExcerpt
 from outlast._internal.results.history.log_summary import LogSummary
 
 _TIMEOUT_S: Final = 12.0
-_SAME_ENDING: Final = 40
-"""A log line is not quoted if it ends with this many characters of the error that the probe got."""
 _EXPLAINED: Final = ("commit-waits", "read-only", "misrouted")
 """The problems whose reason the probes have seen, so that a log line could only distract."""
 _BASELINE_NS: Final = 60 * NS_PER_S
@@ -54,10 +58,28 @@ async def probe_hops(cluster: Cluster, since_ns: int, route: str = "") -> StuckH
     if hop is None:
         return None
     sentence = hop.sentence
-    logged = await asyncio.to_thread(telling_error, cluster, hop.host, since_ns, hop.program)
-    if logged and hop.problem not in _EXPLAINED and not sentence.endswith(logged[-_SAME_ENDING:]):
-        sentence += f" {logged}"
+    if hop.problem not in _EXPLAINED:
+        logged = await asyncio.to_thread(_read_lines, cluster, hop.host, since_ns)
+        errors = await asyncio.to_thread(_new_errors, cluster, logged, since_ns, hop.program)
+        sentence = describe_hop(hop, errors)
     return replace(hop, sentence=redacted_log(sentence, known_secrets(cluster)))
+
+
+def describe_hop(hop: StuckHop, errors: Sequence[QuotedLogLine]) -> str:
+    """Return what the probes saw, and the best of the hop's new errors.
+
+    The probe's own error is left out if it began while that one kept recurring, as when stuck clients fill a pool.
+    """
+    if not errors:
+        return hop.sentence
+    best, sentence = errors[0], hop.sentence
+    message = hop.error.rpartition(": ")[2]
+    echoes = [line for line in errors if message and message in line.text]
+    if best in echoes:
+        return sentence
+    if echoes and best.at_s < echoes[0].at_s <= best.until_s + PAUSE_S_MAX and best.lasted_s >= RECURRING_S:
+        sentence = sentence.replace(f": {hop.error}", "", 1)
+    return f"{sentence} {_quote(hop.host, best.program, best.text)}"
 
 
 def hop_line(hop: StuckHop, at_ns: int) -> LogExcerpt:
@@ -74,23 +96,19 @@ def telling_error(
         program: Whose log to read. By default, those of the manager, PostgreSQL and the user's scripts are read.
         of_election: Whether the error is to explain why the host was not promoted.
     """
-    logged = _redacted_lines(cluster, host, since_ns)
-    lines = rank_lines(summarise_logs(logged, [host], since_ns, since_ns).lines)
-    if program:
-        lines = [line for line in lines if line.program.startswith(program)]
-    elif isinstance(cluster, HasSideLogs):
-        lines = [line for line in lines if line.program not in cluster.side_logs]
+    logged = _read_lines(cluster, host, since_ns)
+    lines = _new_errors(cluster, logged, since_ns, program)
     quotes = [(line.program, line.text) for line in lines if line.severity is Severity.FATAL]
     if of_election:
         # The manager gives its reasons as plain information. The most specific patterns are listed first.
         recent = [line for line in reversed(logged) if line.at_ns >= since_ns]
         for pattern in refusal_patterns(cluster):
             quotes += [(line.log, line.text) for line in recent if pattern.search(line.text)]
-    quotes += [(line.program, line.text) for line in lines if line.severity]
+    quotes += [(line.program, line.text) for line in lines]
     if not quotes:
         return ""
     log, text = quotes[0]
-    return f"The {log} log of {host} has: {' '.join(text.split()).rstrip('.')}."
+    return _quote(host, log, redacted_log(text, known_secrets(cluster)))
 
 
 def summarise_run(cluster: Cluster, start_ns: int, faults: Sequence[FaultRecord]) -> LogSummary:
@@ -99,13 +117,28 @@ def summarise_run(cluster: Cluster, start_ns: int, faults: Sequence[FaultRecord]
     logs = {member.name: list(log_files(cluster, member.name)) for member in cluster.spec.members()}
     logged = []
     for host in logs:
-        logged += _redacted_lines(cluster, host, fault_ns)
-    return replace(summarise_logs(logged, logs, start_ns, fault_ns), logs=logs)
+        logged += _read_lines(cluster, host, fault_ns)
+    redact = partial(redacted_log, secrets=known_secrets(cluster))
+    return replace(summarise_logs(logged, logs, start_ns, fault_ns, redact), logs=logs)
 
 
-def _redacted_lines(cluster: Cluster, host: str, fault_ns: int) -> list[LogExcerpt]:
-    """Return what a host's programs logged shortly before a fault, and since."""
-    secrets = known_secrets(cluster)
+def _read_lines(cluster: Cluster, host: str, fault_ns: int) -> list[LogExcerpt]:
+    """Return what a host's programs logged shortly before a fault, and since. The lines are not redacted."""
     lines = folded_lines(cluster, host, fault_ns - _BASELINE_NS, now_ns(), break_ns=fault_ns)
-    wanted = [line for line in lines if line.text and line.log not in _OWN_LOGS]
-    return [replace(line, text=redacted_log(line.text, secrets)) for line in wanted]
+    return [line for line in lines if line.text and line.log not in _OWN_LOGS]
+
+
+def _new_errors(
+    cluster: Cluster, logged: Sequence[LogExcerpt], since_ns: int, program: str
+) -> list[QuotedLogLine]:
+    """Return the new warnings and errors of a program, or else of the database node, the best first."""
+    redact = partial(redacted_log, secrets=known_secrets(cluster))
+    errors = [line for line in summarise_logs(logged, (), since_ns, since_ns, redact).lines if line.severity]
+    if program:
+        return rank_lines(line for line in errors if line.program.startswith(program))
+    other_logs = cluster.side_logs if isinstance(cluster, HasSideLogs) else ()
+    return rank_lines(line for line in errors if line.program not in other_logs)
+
+
+def _quote(host: str, log: str, text: str) -> str:
+    return f"The {log} log of {host} has: {' '.join(text.split()).rstrip('.')}."

@@ -28,12 +28,14 @@ class StuckHop:
         host: The host to repair.
         program: The program to repair, such as ``haproxy`` or ``postgres``, or "" if that is not known.
         sentence: What the probes saw. It names the host.
+        error: The error of a failed login, which ``sentence`` quotes after a colon, or "".
     """
 
     host: str
     program: str
     sentence: str
     problem: HopProblem = "fails"
+    error: str = ""
 
 
 @runtime_checkable

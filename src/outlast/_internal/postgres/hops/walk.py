@@ -183,8 +183,15 @@ class _HopWalk:
         if result.is_read_only and receiver.targets:
             sentence = f"{receiver} sent connections for writes to a standby, although {self.primary} was the primary."
             return _blame(receiver, "reaches-standby", sentence)
+        if result.is_read_only and receiver.program == "postgres":
+            return _blame(
+                receiver,
+                "read-only",
+                f"{receiver} was the primary, but the clients' sessions were read-only.",
+            )
         origin = link.sender.host if link.sender.program else "the clients' host"
-        return _blame(receiver, "fails", f"{receiver} failed a probe from {origin}: {result.error}.")
+        sentence = f"{receiver} failed a probe from {origin}: {result.error}."
+        return StuckHop(receiver.host, receiver.program, sentence, "fails", result.error)
 
     # What is wrong with a link, whatever a login says
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import hashlib
 import re
 from collections import Counter
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -20,8 +20,8 @@ from outlast._internal.results.history.log_summary import LogSummary
 
 LINES_SHOWN: Final = 3
 _LINES_PER_LOG: Final = 15
-_RECURRING_S: Final = 10.0
-_PAUSE_S_MAX: Final = 20.0
+RECURRING_S: Final = 10.0
+PAUSE_S_MAX: Final = 20.0
 """The longest pause in a message that still keeps recurring. PgBouncer retries a login after 15 s."""
 _SAME_HOST_POINTS: Final = 3
 _SAME_PROGRAM_POINTS: Final = 2
@@ -34,7 +34,7 @@ _ERROR: Final = re.compile(
 )
 _LOST_PEER: Final = re.compile(
     r"(?i)connection (refused|reset|to database failed)|timed out|\btimeout\b|no route to|closed the connection"
-    r"|unable to (ping|(re)?connect)|request failed to|no server available"
+    r"|unable to (ping|(re)?connect)|request failed to|no server available|broken pipe|client lost"
 )
 """Matches the errors that any lost peer causes, so that the fault alone may explain them."""
 _ROUTINE: Final = re.compile(
@@ -45,31 +45,73 @@ _ROUTINE: Final = re.compile(
 _UNIT_STATE: Final = re.compile(r"(?P<unit>\S+)\.service is (?P<state>active|inactive|failed)")
 
 
+class _Templates:
+    """Gives lines their templates and severities. Redaction is slow, so each template is examined only once."""
+
+    def __init__(self, hosts: Collection[str], start_ns: int, redact: Callable[[str], str]) -> None:
+        self._masked = re.compile(
+            "|".join([*(rf"\b{re.escape(host)}\b" for host in hosts), _WORD_WITH_DIGIT])
+        )
+        self._start_ns = start_ns
+        self._redact = redact
+        self._seen: dict[tuple[str, str], tuple[str, Severity]] = {}
+
+    def label(self, excerpt: LogExcerpt) -> QuotedLogLine:
+        """Return a line whose text is not redacted yet. Its digest reveals nothing about a secret."""
+        key = excerpt.log, self._masked.sub("#", excerpt.text)
+        if key not in self._seen:
+            template = self._masked.sub("#", f"{excerpt.log} {self._redact(excerpt.text)}")
+            digest = hashlib.blake2s(template.encode(), digest_size=4).hexdigest()
+            self._seen[key] = digest, _severity(excerpt.text)
+        digest, severity = self._seen[key]
+        at_s = round(seconds_between(self._start_ns, excerpt.at_ns), 3)
+        lasted_s = round(max(0.0, seconds_between(excerpt.at_ns, excerpt.last_ns)), 3)
+        return QuotedLogLine(
+            excerpt.node, excerpt.log, at_s, excerpt.text, digest, severity, lasted_s, excerpt.times
+        )
+
+
 def summarise_logs(
-    logged: Sequence[LogExcerpt], hosts: Collection[str], start_ns: int, fault_ns: int
+    logged: Sequence[LogExcerpt],
+    hosts: Collection[str],
+    start_ns: int,
+    fault_ns: int,
+    redact: Callable[[str], str] = str,
 ) -> LogSummary:
-    """Return the templates of some redacted lines, and the lines that are new since a fault.
+    """Return the templates of some lines, and the lines that are new since a fault.
 
     Args:
         logged: The lines from before and after the fault. No repeats may be merged across it.
         start_ns: The time from which ``at_s`` counts.
+        redact: Hides the secrets in a line. Leave it out only if the lines are redacted already.
     """
-    masked = re.compile("|".join([*(rf"\b{re.escape(host)}\b" for host in hosts), _WORD_WITH_DIGIT]))
-    before = _merge_repeats([line for line in logged if line.at_ns < fault_ns], masked, start_ns)
-    after = _merge_repeats([line for line in logged if line.at_ns >= fault_ns], masked, start_ns)
-    known = _measure_templates(before)
-    last_outputs = _last_outputs_of_failed_units(after)
-    new = [replace(line, severity=Severity.FATAL) for line in last_outputs]
-    new += [line for line in after if line not in last_outputs and is_new(line, known)]
-    best = limit_each_log(sorted(new, key=_rank), _LINES_PER_LOG)
+    templates = _Templates(hosts, start_ns, redact)
+    before = _merge_repeats(templates.label(line) for line in logged if line.at_ns < fault_ns)
+    after = _merge_repeats(templates.label(line) for line in logged if line.at_ns >= fault_ns)
+    new = sorted(_select_new(after, _measure_templates(before)), key=_rank)
+    best = []
+    for line in limit_each_log(new, _LINES_PER_LOG):
+        best.append(replace(line, text=" ".join(redact(line.text).split())))
     return LogSummary(_measure_templates([*before, *after]), tuple(best))
+
+
+def _select_new(lines: Sequence[QuotedLogLine], known: Mapping[str, float]) -> Iterator[QuotedLogLine]:
+    last_outputs = _last_outputs_of_failed_units(lines)
+    for line in lines:
+        if line in last_outputs:
+            yield replace(line, severity=Severity.FATAL)
+        elif is_new(line, known):
+            yield line
+        elif line.severity is Severity.ERROR and line.lasted_s >= RECURRING_S:
+            # A part that was broken all along may matter only since the fault.
+            yield replace(line, severity=Severity.WARNING)
 
 
 def is_new(line: QuotedLogLine, known: Mapping[str, float]) -> bool:
     """Return whether a line is new, compared with the ``templates`` of other logs."""
     if line.template not in known:
         return True
-    return line.severity > Severity.INFO and line.lasted_s >= 2 * known[line.template] + _RECURRING_S
+    return line.severity > Severity.INFO and line.lasted_s >= 2 * known[line.template] + RECURRING_S
 
 
 def rank_lines(lines: Iterable[QuotedLogLine], host: str = "", program: str = "") -> list[QuotedLogLine]:
@@ -97,7 +139,7 @@ def limit_each_log(lines: Iterable[QuotedLogLine], count: int) -> list[QuotedLog
 
 def _rank(line: QuotedLogLine, host: str = "", program: str = "") -> tuple[int, float]:
     points = int(line.severity)
-    if line.lasted_s >= _RECURRING_S:
+    if line.lasted_s >= RECURRING_S:
         points += 1
     if line.host == host:
         points += _SAME_HOST_POINTS
@@ -106,16 +148,13 @@ def _rank(line: QuotedLogLine, host: str = "", program: str = "") -> tuple[int, 
     return -points, line.at_s
 
 
-def _merge_repeats(
-    logged: Iterable[LogExcerpt], masked: re.Pattern[str], start_ns: int
-) -> list[QuotedLogLine]:
+def _merge_repeats(logged: Iterable[QuotedLogLine]) -> list[QuotedLogLine]:
     """Return one line for each period in which a log kept repeating a template."""
     lines: list[QuotedLogLine] = []
     latest: dict[tuple[str, str], int] = {}
-    for excerpt in sorted(logged, key=lambda excerpt: excerpt.at_ns):
-        line = _quote(excerpt, masked, start_ns)
+    for line in sorted(logged, key=lambda line: line.at_s):
         index = latest.get((line.host, line.template))
-        if index is None or line.at_s - lines[index].until_s > _PAUSE_S_MAX:
+        if index is None or line.at_s - lines[index].until_s > PAUSE_S_MAX:
             latest[line.host, line.template] = len(lines)
             lines.append(line)
         else:
@@ -123,21 +162,6 @@ def _merge_repeats(
             lasted_s = round(max(first.until_s, line.until_s) - first.at_s, 3)
             lines[index] = replace(first, lasted_s=lasted_s, times=first.times + line.times)
     return lines
-
-
-def _quote(excerpt: LogExcerpt, masked: re.Pattern[str], start_ns: int) -> QuotedLogLine:
-    text = " ".join(excerpt.text.split())
-    template = masked.sub("#", f"{excerpt.log} {text}")
-    return QuotedLogLine(
-        excerpt.node,
-        excerpt.log,
-        round(seconds_between(start_ns, excerpt.at_ns), 3),
-        text,
-        template=hashlib.blake2s(template.encode(), digest_size=4).hexdigest(),
-        severity=_severity(text),
-        lasted_s=round(max(0.0, seconds_between(excerpt.at_ns, excerpt.last_ns)), 3),
-        times=excerpt.times,
-    )
 
 
 def _severity(text: str) -> Severity:
