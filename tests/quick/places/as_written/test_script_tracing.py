@@ -6,7 +6,6 @@ import json
 import os
 import signal
 import subprocess
-import time
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -22,7 +21,7 @@ from outlast._internal.places.as_written.sandbox.script_marks import (
     mark_scripts,
     marked_text,
 )
-from outlast._internal.results.history.scripts import ScriptCall
+from outlast._internal.results.history.scripts import TracedCall
 
 PORTABLE = [
     'echo "$0" "$#" "$@" $-; shift; echo "$1"',
@@ -94,14 +93,14 @@ class Bench:
         )
         return done.returncode, done.stdout, done.stderr
 
-    def trace(self, *arguments: str, times: int = 1) -> list[ScriptCall]:
+    def trace(self, *arguments: str, times: int = 1) -> list[TracedCall]:
         self.mark()
         with self.watch:
             for _ in range(times):
                 subprocess.run([self.path, *arguments], stderr=subprocess.DEVNULL, timeout=20, check=False)
             return self.calls()
 
-    def calls(self) -> list[ScriptCall]:
+    def calls(self) -> list[TracedCall]:
         for _ in range(3):
             self.watch.poll()
         (self.folder / "log").mkdir()
@@ -146,11 +145,13 @@ def test_only_scripts_that_a_shell_runs_get_marks() -> None:
         "/etc/a.conf": "restore_command = 'sh /etc/restore %f'\n",
         "/etc/restore": "cp a b\n",
         "/etc/hook.sh": "#!/usr/bin/env bash\n. /etc/library.sh\nexec 7>lock\n",
-        "/etc/library.sh": "#!/bin/sh\na=1\n",
+        "/etc/library.sh": "#!/bin/sh\nAPI_TOKEN=swordfish\n",
         "/etc/hook.py": "#!/usr/bin/python3\npass\n",
     }
     host = StackHost("db1", (), "eth0", {path: HostFile(text.encode(), path) for path, text in texts.items()})
-    assert {script.path: script.is_probe for script in mark_scripts(host)} == {
+    scripts = mark_scripts(host)
+    assert scripts[1].secrets == ("swordfish",)
+    assert {script.path: script.is_probe for script in scripts} == {
         "/etc/restore": True,
         "/etc/hook.sh": False,
     }
@@ -186,8 +187,8 @@ def test_the_record_names_the_line_that_failed(
 def test_a_script_that_is_killed_names_its_line_and_what_it_stopped(
     tmp_path: Path, shell: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(script_calls, "SLOW_S", 0.1)
-    bench = Bench(tmp_path, shell, "true\nsh -c 'echo; exec sleep 60'\ntrue")
+    monkeypatch.setattr(script_calls, "SLOW_S", 0)
+    bench = Bench(tmp_path, shell, "\nsh -c 'echo; exec sleep 60'\ntrue")
     bench.mark()
     with (
         bench.watch,
@@ -196,7 +197,6 @@ def test_a_script_that_is_killed_names_its_line_and_what_it_stopped(
         assert process.stdout
         process.stdout.readline()
         bench.watch.note_unit([process.pid], "pooler", is_stopped=True)
-        time.sleep(0.3)
         bench.watch.poll()
         process.terminate()
         assert process.wait(20) == -signal.SIGTERM

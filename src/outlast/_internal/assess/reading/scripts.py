@@ -8,7 +8,7 @@ from typing import Final
 from outlast._internal.assess.outcome import RunOutcome
 from outlast._internal.assess.reading.shown_run import ShownRun
 from outlast._internal.results.history.assessment import FindingKind
-from outlast._internal.results.report.scripts import Symptom, explaining_lines
+from outlast._internal.results.report.scripts import ScriptSymptom, explaining_lines
 
 _STUCK_KINDS: Final = (
     FindingKind.NO_FAILOVER,
@@ -24,7 +24,7 @@ def add_script_lines(outcome: RunOutcome, run: ShownRun) -> RunOutcome:
     found = dict(outcome.found)
     for kind in found.keys() & _STUCK_KINDS:
         occurrence = found[kind]
-        symptom = Symptom(occurrence.stuck_host, occurrence.stuck_program)
+        symptom = ScriptSymptom(occurrence.stuck_host, occurrence.stuck_program)
         if kind is FindingKind.SLOW_RECOVERY and run.has_recovered_unaided:
             symptom = replace(symptom, recovered_s=max(outage.until_s for outage in run.outages))
         found[kind] = replace(occurrence, script_lines=explaining_lines(run.scripts, run.faults, symptom))

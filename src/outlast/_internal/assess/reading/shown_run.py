@@ -11,7 +11,7 @@ from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.results.checkers.base import Verdict
 from outlast._internal.results.checkers.causes.cause import Cause
 from outlast._internal.results.history.review import ReviewItem
-from outlast._internal.results.history.scripts import ScriptCall
+from outlast._internal.results.history.scripts import TracedCall
 from outlast._internal.results.report.connections import downtime_s
 from outlast._internal.results.report.findings import CheckResult
 from outlast._internal.results.report.lab_differences import lab_differences_in
@@ -92,7 +92,7 @@ class ShownRun:
     differences: tuple[LabDifference, ...]
     versions: Mapping[str, str] = field(default_factory=dict)
     server_review: tuple[ReviewItem, ...] = ()
-    scripts: tuple[ScriptCall, ...] = ()
+    scripts: tuple[TracedCall, ...] = ()
     program: ProgramReport | None = None
 
     @classmethod

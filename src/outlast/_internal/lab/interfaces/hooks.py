@@ -8,7 +8,7 @@ from typing import Protocol, runtime_checkable
 
 from outlast._internal.base.documents import JSON
 from outlast._internal.lab.hosts.base import Host, Program
-from outlast._internal.results.history.scripts import ScriptCall
+from outlast._internal.results.history.scripts import TracedCall
 
 
 @runtime_checkable
@@ -22,7 +22,7 @@ class HasRunNotes(Protocol):
 class TracesScripts(Protocol):
     """A cluster that records what the user's scripts do."""
 
-    def script_calls(self, start_ns: int, secrets: Sequence[str]) -> list[ScriptCall]:
+    def script_calls(self, start_ns: int, secrets: Sequence[str]) -> list[TracedCall]:
         """Return the calls in order, timed from ``start_ns``, without ``secrets`` or any other secret."""
         ...
 

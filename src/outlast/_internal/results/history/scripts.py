@@ -15,7 +15,7 @@ NOT_FOUND: Final = 127
 
 
 @dataclass(frozen=True, slots=True)
-class ScriptStep(Documented):
+class TracedStep(Documented):
     """A command of a script that failed, was slow or stopped a service.
 
     Attributes:
@@ -56,7 +56,7 @@ class ScriptStep(Documented):
 
 
 @dataclass(frozen=True, slots=True)
-class ScriptCall(Documented):
+class TracedCall(Documented):
     """A call of one of the user's scripts, merged with the calls that directly repeat it.
 
     Attributes:
@@ -72,13 +72,13 @@ class ScriptCall(Documented):
     at_s: float
     last_s: float
     exit_code: int | None
-    steps: tuple[ScriptStep, ...] = ()
+    steps: tuple[TracedStep, ...] = ()
     is_probe: bool = False
 
 
-def stored_calls(notes: Mapping[str, JSON]) -> tuple[ScriptCall, ...]:
+def stored_calls(notes: Mapping[str, JSON]) -> tuple[TracedCall, ...]:
     """Return the calls in a run's notes."""
     stored = notes.get(SCRIPTS)
     if not isinstance(stored, list):
         return ()
-    return tuple(ScriptCall.from_document(call) for call in stored if isinstance(call, dict))
+    return tuple(TracedCall.from_document(call) for call in stored if isinstance(call, dict))

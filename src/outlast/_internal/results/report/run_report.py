@@ -32,7 +32,7 @@ from outlast._internal.results.history.fast_forward import is_fast_forwarded
 from outlast._internal.results.history.history import FaultRecord, History
 from outlast._internal.results.history.op import Outcome
 from outlast._internal.results.history.review import SERVER_REVIEW
-from outlast._internal.results.history.scripts import SCRIPTS, ScriptCall, stored_calls
+from outlast._internal.results.history.scripts import SCRIPTS, TracedCall, stored_calls
 from outlast._internal.results.history.store import RunDocument
 from outlast._internal.results.report.connections import ConnectionCounts
 from outlast._internal.results.report.fault_report import ending_note, span
@@ -217,7 +217,7 @@ class RunReport:
     """Whether the detection of a powered-off node was skipped, which makes downtime and availability optimistic."""
     load_end: LoadEnd | None = None
     logs: ClusterLogs | None = None
-    scripts: tuple[ScriptCall, ...] = field(default=(), kw_only=True)
+    scripts: tuple[TracedCall, ...] = field(default=(), kw_only=True)
     lab_differences: tuple[LabDifference, ...] = ()
     """How the lab differed from the files that it was imported from."""
     connect_outage_s: float | None = None

@@ -10,7 +10,7 @@ from enum import IntEnum
 from typing import Final
 
 from outlast._internal.results.history.diagnosis import ScriptLine
-from outlast._internal.results.history.scripts import NOT_EXECUTABLE, NOT_FOUND, ScriptCall, ScriptStep
+from outlast._internal.results.history.scripts import NOT_EXECUTABLE, NOT_FOUND, TracedCall, TracedStep
 from outlast._internal.results.report.run_report import FaultReport
 
 LINES_MAX: Final = 3
@@ -28,7 +28,7 @@ class _Strength(IntEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Symptom:
+class ScriptSymptom:
     """What a script's line would have to explain.
 
     Attributes:
@@ -42,7 +42,7 @@ class Symptom:
     recovered_s: float | None = None
 
 
-def call_lines(calls: Sequence[ScriptCall]) -> list[str]:
+def call_lines(calls: Sequence[TracedCall]) -> list[str]:
     """Return the lines of the full report. A call from before the workload is shown only if it has a notable step."""
     lines = []
     for call in calls:
@@ -61,7 +61,7 @@ def call_lines(calls: Sequence[ScriptCall]) -> list[str]:
 
 
 def explaining_lines(
-    calls: Sequence[ScriptCall], faults: Sequence[FaultReport], symptom: Symptom
+    calls: Sequence[TracedCall], faults: Sequence[FaultReport], symptom: ScriptSymptom
 ) -> tuple[ScriptLine, ...]:
     """Return the lines that can explain a symptom, the best first. What also happens in a sound cluster is left out."""
     ranking = _Ranking(calls, faults, symptom)
@@ -77,16 +77,16 @@ def explaining_lines(
     return tuple(lines.values())[:LINES_MAX]
 
 
-def notable_sentences(calls: Sequence[ScriptCall], faults: Sequence[FaultReport]) -> list[str]:
+def notable_sentences(calls: Sequence[TracedCall], faults: Sequence[FaultReport]) -> list[str]:
     """Return what a failed drill's short verdict shows: suspect lines, and the services that scripts stopped."""
-    sentences = [line.sentence for line in explaining_lines(calls, faults, Symptom())]
+    sentences = [line.sentence for line in explaining_lines(calls, faults, ScriptSymptom())]
     for call in calls:
         if call.at_s >= 0:
             sentences += [_script_line(call, step).sentence for step in call.steps if step.stopped_unit]
     return list(dict.fromkeys(sentences))[:LINES_MAX]
 
 
-def _script_line(call: ScriptCall, step: ScriptStep) -> ScriptLine:
+def _script_line(call: TracedCall, step: TracedStep) -> ScriptLine:
     sentence = f"On {call.host}, line {step.line} of {call.path} {step.outcome}"
     if step.stopped_unit and call.arguments:
         sentence += f" when it was called with `{shlex.join(call.arguments)}`"
@@ -101,13 +101,15 @@ def _start_s(fault: FaultReport) -> float:
 
 
 class _Ranking:
-    def __init__(self, calls: Sequence[ScriptCall], faults: Sequence[FaultReport], symptom: Symptom) -> None:
+    def __init__(
+        self, calls: Sequence[TracedCall], faults: Sequence[FaultReport], symptom: ScriptSymptom
+    ) -> None:
         self._calls = calls
         self._faults = faults
         self._symptom = symptom
         self._fault_s = min(map(_start_s, faults), default=0.0)
 
-    def strength(self, call: ScriptCall, step: ScriptStep) -> _Strength | None:
+    def strength(self, call: TracedCall, step: TracedStep) -> _Strength | None:
         """Return how well a step explains the symptom, or None if it does not."""
         symptom = self._symptom
         if step.stopped_unit:
@@ -134,7 +136,7 @@ class _Ranking:
             return _Strength.ENDED_OR_HELD_SCRIPT
         return _Strength.COULD_NOT_RUN if cannot_run else None
 
-    def _has_stopped_stuck_program(self, call: ScriptCall, step: ScriptStep) -> bool:
+    def _has_stopped_stuck_program(self, call: TracedCall, step: TracedStep) -> bool:
         """Return whether the step stopped the stuck program, other than to fence a host that our fault had hit."""
         symptom = self._symptom
         if call.host != symptom.host or symptom.program != (step.stopped_program or step.stopped_unit):
@@ -149,13 +151,13 @@ class _Ranking:
                 return True
         return False
 
-    def _later_calls(self, call: ScriptCall) -> list[ScriptCall]:
+    def _later_calls(self, call: TracedCall) -> list[TracedCall]:
         script = (call.host, call.path)
         return [
             other for other in self._calls if (other.host, other.path) == script and other.at_s > call.at_s
         ]
 
-    def _has_worked_since(self, call: ScriptCall, step: ScriptStep) -> bool:
+    def _has_worked_since(self, call: TracedCall, step: TracedStep) -> bool:
         """Return whether the same call succeeded later, and not merely because Outlast had healed a fault."""
         ends_s = [fault.end_s for fault in self._faults if fault.end_s and fault.end_s > step.at_s]
         for later in self._later_calls(call):
@@ -164,7 +166,7 @@ class _Ranking:
                 return True
         return False
 
-    def _has_failed_while_healthy(self, call: ScriptCall, step: ScriptStep) -> bool:
+    def _has_failed_while_healthy(self, call: TracedCall, step: TracedStep) -> bool:
         """Return whether the same command failed before the first fault, on any host."""
         for earlier in self._calls:
             if earlier.path != call.path or earlier.at_s >= self._fault_s:

@@ -61,7 +61,7 @@ from outlast._internal.postgres.servers.start_time import SERVER_START
 from outlast._internal.results.history.cluster_logs import LOG_RULES
 from outlast._internal.results.history.features import FeatureKind
 from outlast._internal.results.history.rule_settings import RULE_SETTINGS
-from outlast._internal.results.history.scripts import ScriptCall
+from outlast._internal.results.history.scripts import TracedCall
 from outlast._internal.results.history.server_names import note_servers
 
 PROBE_S: Final = 2.0
@@ -287,7 +287,7 @@ class StackCluster(HostControl, FeaturedServers):
             if path.stem not in (FAILED, TRACE_LOG)
         }
 
-    def script_calls(self, start_ns: int, secrets: Sequence[str]) -> list[ScriptCall]:
+    def script_calls(self, start_ns: int, secrets: Sequence[str]) -> list[TracedCall]:
         started = datetime.now(UTC) - timedelta(seconds=seconds_between(start_ns, now_ns()))
         calls = []
         for name, host in self.lab.hosts.items():

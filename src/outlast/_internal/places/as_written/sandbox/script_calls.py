@@ -22,7 +22,7 @@ from outlast._internal.deployment.formats.shell import ShellStatement, all_state
 from outlast._internal.drill.run.node_logs import end_of
 from outlast._internal.places.as_written.guest.script_watch import SLOW_S, TRACE_LOG, WatchedCall, WatchedStep
 from outlast._internal.places.as_written.sandbox.script_marks import SOURCES, MarkedScript
-from outlast._internal.results.history.scripts import NOT_EXECUTABLE, ScriptCall, ScriptStep
+from outlast._internal.results.history.scripts import NOT_EXECUTABLE, TracedCall, TracedStep
 
 CALLS_MAX: Final = 10
 """How many calls of a script are kept from before the workload, and how many from each end of the workload."""
@@ -47,7 +47,7 @@ class TracedHost:
     units: Mapping[str, str]
 
 
-def read_calls(host: TracedHost, started: datetime, secrets: Sequence[str]) -> list[ScriptCall]:
+def read_calls(host: TracedHost, started: datetime, secrets: Sequence[str]) -> list[TracedCall]:
     """Return the calls of a host's scripts, timed from `started`."""
     try:
         log = end_of(host.folder / f"log/{TRACE_LOG}.log").decode(errors="replace")
@@ -69,9 +69,9 @@ def read_calls(host: TracedHost, started: datetime, secrets: Sequence[str]) -> l
     return calls
 
 
-def _condense(calls: Iterable[ScriptCall]) -> list[ScriptCall]:
+def _condense(calls: Iterable[TracedCall]) -> list[TracedCall]:
     """Merge the repeats among one script's calls, and limit their number."""
-    merged: list[ScriptCall] = []
+    merged: list[TracedCall] = []
     for call in sorted(calls, key=lambda call: call.at_s):
         if merged and _result(merged[-1]) == _result(call):
             merged[-1] = replace(merged[-1], last_s=call.at_s)
@@ -83,7 +83,7 @@ def _condense(calls: Iterable[ScriptCall]) -> list[ScriptCall]:
     return before[-CALLS_MAX:] + during
 
 
-def _result(call: ScriptCall) -> object:
+def _result(call: TracedCall) -> object:
     arguments = [argument for argument in call.arguments if not _WAL_FILE.fullmatch(argument)]
     return call.at_s < 0, arguments, call.exit_code, [(step.line, step.outcome) for step in call.steps]
 
@@ -94,11 +94,11 @@ class _ScriptReader:
         self._script = script
         self._statements = {found.start: found for found in all_statements(parse_script(script.text))}
         self._secret_places = find_secrets(SourceText(script.path, script.text))
-        self._secrets = [*secrets, *(place.value for place in self._secret_places)]
+        self._secrets = [*secrets, *script.secrets, *(place.value for place in self._secret_places)]
         assignments = re.findall(r"""([\w-]+)[= ]["']{,2}\$\{?(\d+)""", script.text)
         self._secret_positions = {int(position) for name, position in assignments if mentions_secret(name)}
 
-    def read(self, call: WatchedCall, zero_s: float) -> ScriptCall:
+    def read(self, call: WatchedCall, zero_s: float) -> TracedCall:
         """Return a call as it is stored. `zero_s` is the start of the workload on the host's clock."""
         arguments = self._safe_arguments(call.arguments)
         hidden = [argument for argument in call.arguments if argument not in arguments]
@@ -129,7 +129,7 @@ class _ScriptReader:
         steps.sort(key=lambda step: (step.at_s, step.line))
         at_s = round(call.began_s - zero_s, 1)
         script = self._script
-        return ScriptCall(
+        return TracedCall(
             self._host.name, script.path, arguments, at_s, at_s, exit_code, tuple(steps), script.is_probe
         )
 
@@ -180,8 +180,8 @@ class _ScriptReader:
                     return failure
         return last
 
-    def _step(self, step: WatchedStep, zero_s: float) -> ScriptStep:
-        return ScriptStep(
+    def _step(self, step: WatchedStep, zero_s: float) -> TracedStep:
+        return TracedStep(
             line=self._script.text.count("\n", 0, step.offset) + 1,
             text=self._safe_source(self._statements[step.offset]),
             at_s=round(step.began_s - zero_s, 1),
@@ -221,5 +221,5 @@ class _ScriptReader:
         for line in failure.output:
             is_signed = re.match(from_shell, line) or Path(line.partition(": ")[0]).name in words
             if is_signed or (_ERROR.search(line) and words.intersection(re.findall(r"[\w-]{4,}", line))):
-                lines.append(redacted_log(without(line, hidden), self._secrets))
+                lines.append(redacted_log(without(line, [*hidden, *self._script.secrets]), self._secrets))
         return tuple(lines[-3:])

@@ -18,6 +18,8 @@ from pathlib import PurePosixPath
 from typing import Final
 
 from outlast._internal.base.documents import Documented
+from outlast._internal.base.secrets.names import mentions_secret
+from outlast._internal.base.secrets.values import is_ordinary
 from outlast._internal.deployment.formats.shell import (
     ShellStatement,
     ShellSyntaxError,
@@ -62,12 +64,14 @@ class MarkedScript(Documented):
     Attributes:
         is_probe: Whether its exit code answers a question, as that of a health check or a ``restore_command`` does.
         is_service: Whether it is a unit's main program, which may run for ever.
+        secrets: The values of the secret variables in its host's files, which its errors may repeat.
     """
 
     path: str
     text: str
     is_probe: bool = False
     is_service: bool = False
+    secrets: tuple[str, ...] = ()
 
     @cached_property
     def reports_tests(self) -> bool:
@@ -97,6 +101,7 @@ def mark_scripts(host: StackHost) -> list[MarkedScript]:
             text,
             is_probe=bool(re.search(rf"(?m){_PROBE_SETTING}.*/{name}", configuration)),
             is_service=bool(re.search(rf"ExecStart *=.*/{name}", configuration)),
+            secrets=_secret_variables(configuration),
         )
         marked = marked_text(script, descriptor)
         if marked != text and text.encode() == file.content:
@@ -119,6 +124,11 @@ def marked_text(script: MarkedScript, descriptor: int, directory: str = MARKS) -
     if not statements:
         return script.text
     return _Marker(script, descriptor, directory).rewrite(statements)
+
+
+def _secret_variables(text: str) -> tuple[str, ...]:
+    assignments = re.findall(r"""\b(\w+)=["']?([^\s"'$`;][^\s"';]{3,})""", text)
+    return tuple(value for name, value in assignments if mentions_secret(name) and not is_ordinary(value))
 
 
 def _free_descriptor(text: str) -> int | None:
