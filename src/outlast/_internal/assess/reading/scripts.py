@@ -27,7 +27,11 @@ def add_script_lines(outcome: RunOutcome, run: ShownRun) -> RunOutcome:
         symptom = ScriptSymptom(occurrence.stuck_host, occurrence.stuck_program)
         if kind is FindingKind.SLOW_RECOVERY and run.has_recovered_unaided:
             symptom = replace(symptom, recovered_s=max(outage.until_s for outage in run.outages))
-        found[kind] = replace(occurrence, script_lines=explaining_lines(run.scripts, run.faults, symptom))
+        calls = list(run.scripts)
+        if kind in (FindingKind.NO_FAILOVER, FindingKind.SLOW_RECOVERY) and run.has_failed_over:
+            # A script that keeps the former primary down does not keep the clients from its successor.
+            calls = [call for call in calls if call.host != run.primaries[0] or call.host == symptom.host]
+        found[kind] = replace(occurrence, script_lines=explaining_lines(calls, run.faults, symptom))
     failed = set()
     for call in run.scripts:
         if call.at_s >= 0:

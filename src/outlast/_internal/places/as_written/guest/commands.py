@@ -75,6 +75,8 @@ async def carry_out(manager: ServiceManager, argv: list[str], caller: Launch) ->
                 words = arguments if name == "systemctl" else arguments[::-1]
                 status, text = await asyncio.shield(_systemctl(manager, words, caller))
                 os.write(caller.streams[1], b"" if {"-q", "--quiet"} & set(words) else text.encode())
+                if status:
+                    script_watch().note_output(text.strip())
                 return status
             case "modprobe":
                 return 0

@@ -31,7 +31,7 @@ _HANDLER_STEPS: Final = 8
 """How many statements a script may take from a failed command to the ``exit`` that it causes."""
 _TEST: Final = re.compile(r"\[|\(\(|(?:test|read)\b")
 _ERROR: Final = re.compile(r"(?i)error|fatal|fail|not found|no such|denied|refused|cannot|could not|unable")
-_WAL_FILE: Final = re.compile(r"(?:\w+/)?[0-9A-F]{8}(?:[0-9A-F]{16})?(?:\.\w+)*")
+_WAL_FILE: Final = re.compile(r"(?:[\w./-]*/)?[0-9A-F]{8}(?:[0-9A-F]{16})?(?:\.\w+)*")
 
 
 @dataclass(frozen=True, slots=True)
