@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import Final
 
 from outlast._internal.assess.cases import Confirmed
+from outlast._internal.assess.evidence import explain
 from outlast._internal.assess.trials import Settings
 from outlast._internal.base.wording import joined
 from outlast._internal.lab.interfaces.registry import system
@@ -44,14 +45,18 @@ class ReportAdvice:
 
     def without_remedy(self, finding: Confirmed) -> str:
         """Return the advice for a finding that no tested change fixes, or "" if there is no advice."""
-        spec, sighting = finding.case.experiment.spec, finding.worst.found[finding.kind]
+        spec = finding.case.experiment.spec
+        sighting = explain(finding.worst.found[finding.kind], ())
+        if sighting.script_lines:
+            return sighting.advice
         if advice := system(spec.system).advice(spec, finding.symptom):
             return advice
         dispute = self.adopt(sighting.moves)
         if sighting.advice and not dispute:
             return sighting.advice
         is_slow = finding.kind is FindingKind.SLOW_RECOVERY and not finding.is_risk
-        if is_slow and finding.worst.outage_ended and finding.case.objectives.rto_s:
+        has_ended = finding.worst.outage_ended and not finding.symptom.is_stuck
+        if is_slow and has_ended and finding.case.objectives.rto_s:
             return f"{dispute} This failure needs an RTO above {finding.size(finding.worst):.0f} s.".lstrip()
         return dispute
 

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Final
 
+from outlast._internal.assess.change_words import describe_settings
 from outlast._internal.assess.experiment import Experiment
 from outlast._internal.assess.objectives import is_within_rpo
 from outlast._internal.assess.outcome import DATA_KINDS, RunOutcome
@@ -25,6 +26,7 @@ from outlast._internal.results.history.assessment import (
     RecoveryObjectives,
     TimelineEvent,
 )
+from outlast._internal.results.history.coverage import keeps_writes_going
 from outlast._internal.results.history.review import ReviewItem
 
 SEVERITY: Final = {kind: place for place, kind in enumerate(FindingKind)}
@@ -35,6 +37,9 @@ An intermittent finding can be absent from a run by chance. This limit therefore
 """
 
 
+FindingKey = tuple[str, FindingKind]
+
+
 def setting_texts(settings: Settings) -> tuple[str, ...]:
     """Return settings as ``key=value`` strings for ``--set``, sorted so that the result can serve as a cache key."""
     return tuple(sorted(f"{key}={json.dumps(value)}" for key, value in settings.items()))
@@ -42,9 +47,7 @@ def setting_texts(settings: Settings) -> tuple[str, ...]:
 
 def settings_text(settings: Settings) -> str:
     """Format settings as space-separated ``key=value`` pairs for a message."""
-    return " ".join(
-        f"{key}={value if isinstance(value, str) else json.dumps(value)}" for key, value in settings.items()
-    )
+    return " ".join(describe_settings(settings))
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,7 +87,7 @@ class CombinedFix:
     """The recommended change, and the part of it that is meant for each failure's name and kind of finding."""
 
     change: Remedy
-    parts: Mapping[tuple[str, FindingKind], Remedy]
+    parts: Mapping[FindingKey, Remedy]
 
 
 @dataclass(frozen=True, slots=True)
@@ -222,7 +225,7 @@ class Confirmed:
     kind: FindingKind
 
     @property
-    def key(self) -> tuple[str, FindingKind]:
+    def key(self) -> FindingKey:
         """The failure's name and the kind, which identify this finding under any settings."""
         return self.case.experiment.drill.name, self.kind
 
@@ -315,7 +318,17 @@ class Confirmed:
             rto_s=self.case.objectives.rto_s,
             outlasted_failover=outcome.found[self.kind].step == "routing" and not outcome.outage_ended,
             is_untestable=not place.tries_fixes,
+            is_stuck=self._is_stuck(outcome),
         )
+
+    def _is_stuck(self, run: RunOutcome) -> bool:
+        """Return whether a run shows that something does not work at all, rather than too late."""
+        experiment = self.case.experiment
+        outage_s = run.outage_s or 0.0
+        if run.outage_ended:
+            # A failed duty has a downtime if it was only late. A step that fails may hide its outage in a pause.
+            return any(duty.state == "failed" and duty.downtime_s is None for duty in run.duties)
+        return outage_s > experiment.model_s + experiment.failure.extra_outage_s
 
     @property
     def predictions(self) -> list[ReviewItem]:
@@ -324,18 +337,23 @@ class Confirmed:
             self.case.first.showing(self.kind)[0], self.kind, self.case.experiment, self.case.review
         )
 
-    def candidates(self) -> Sequence[Remedy]:
-        """Return the correction of the warnings that predicted this finding, then the system's remedies by size.
+    @property
+    def seeks_fix(self) -> bool:
+        """Whether a change of the cluster is sought for this finding.
 
-        There are none if the simulation proposed the failure, the user accepts it, the downtime is unavoidable, or
-        the assessment tests the user's client program or stops at its first finding.
+        None is if the simulation proposed the failure, the user accepts it, the downtime is unavoidable, or the
+        assessment tests the user's client program or stops at its first finding.
 
-        There are also none if the configuration stops writes on purpose (``intended_wait``). A fix for that
-        downtime would give up durability, and the fix for the resulting data loss would bring the downtime back.
+        Nor is one sought if the configuration stops writes on purpose (``intended_wait``). A fix for that downtime
+        would give up durability, and the fix for the resulting data loss would bring the downtime back.
         """
         if self.case.suspicion or self._is_covered_by_accept or self.is_risk or self.intended_wait:
-            return ()
-        if self.case.experiment.program or self.case.selection.exits_first:
+            return False
+        return not self.case.experiment.program and not self.case.selection.exits_first
+
+    def candidates(self) -> Sequence[Remedy]:
+        """Return the correction of the warnings that predicted this finding, then the system's remedies by size."""
+        if not self.seeks_fix:
             return ()
         return (*corrections_of(self.predictions), *self.case.remedies_for(self.symptom))
 
@@ -347,6 +365,8 @@ class Confirmed:
         the whole change. In all other cases, the remedy is the smallest candidate that no run has refuted.
         """
         if fix and not self.is_accepted:
+            if not fix.change.settings:
+                return None
             attempt = self.attempt(fix.change.settings)
             own = fix.parts.get(self.key)
             if attempt.proof is Proof.FAILED or (own is None and attempt.proof is Proof.OPEN):
@@ -386,6 +406,9 @@ class Confirmed:
         proof = Proof.FAILED if trial.is_hopeless or len(trial.attempts) >= ATTEMPTS_MAX else Proof.OPEN
         return Attempt(proof, f"the run was inconclusive: {[*filter(None, doubts)][-1]}", trial)
 
+    def is_cured_by(self, settings: Settings) -> bool:
+        return self.case.trials.has_begun(settings) and self.attempt(settings).proof is Proof.VERIFIED
+
     @property
     def _clean_runs_needed(self) -> int:
         first = self.case.first
@@ -401,6 +424,8 @@ class Confirmed:
                 continue
             if kind is self.kind or not self.case.had_originally(kind, outcome):
                 return sighting.summary
+        if missing := self._list_vanished_duties(outcome):
+            return f'The step no longer shows "{min(missing)}"'
         was_usable = {duty.duty for duty in self.worst.duties if not duty.never_worked}
         for duty in outcome.duties:
             if duty.never_worked and duty.duty in was_usable:
@@ -409,6 +434,15 @@ class Confirmed:
         if self.kind is FindingKind.SLOW_RECOVERY and not outcome.gap and (outcome.outage_s or 0.0) > limit_s:
             return f"Writes stopped for {outcome.outage_s:.1f} s; the limit is {limit_s:g} s"
         return ""
+
+    def _list_vanished_duties(self, outcome: RunOutcome) -> set[str]:
+        """Return the failed duties that a run without any failure has not proved. To remove a duty is no cure."""
+        if outcome.gap or outcome.has_failed_duty or outcome.detour != self.worst.detour:
+            return set()
+        failed = {duty.duty for duty in self.worst.duties if duty.state == "failed"}
+        planned = {duty.duty for duty in self.case.experiment.failure.duties}
+        due = {duty for duty in failed if duty in planned or not keeps_writes_going(duty)}
+        return due - {duty.duty for duty in outcome.duties if duty.state == "proved"}
 
     def _inconclusive_reason(self, outcome: RunOutcome, experiment: Experiment) -> str:
         """Return why a run with a remedy does not show that the finding is gone, or ""."""

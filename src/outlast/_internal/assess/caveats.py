@@ -53,8 +53,11 @@ def _side_effects(cases: Sequence[FailureCase], proposal: FixProposal) -> Iterat
     """
     known = {finding.key for finding in unaccepted_findings(cases)}
     for earlier in proposal.rounds[:-1]:
+        if not earlier.remedy.settings.items() < proposal.offered.change.settings.items():
+            continue
         for finding in earlier.findings:
             if finding.key not in known:
+                known.add(finding.key)
                 summary = finding.worst.found[finding.kind].summary
                 yield (
                     f"Apply the whole change. With only {settings_text(earlier.remedy.settings)}, another failure "

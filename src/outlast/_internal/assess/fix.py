@@ -1,109 +1,68 @@
-"""Builds one configuration change that addresses all findings, and tests it against every standard failure.
+"""Derives one change that cures the findings from the runs so far.
 
-A round is an assessment of the changed cluster. If a round has findings, the change is extended with their remedies
-and another round starts.
+The change grows in rounds, each of which runs only the failures that showed a problem. The review's corrections come
+first, then the known remedies, and then edits of suspect lines. What does not help is dropped again. Only the final
+change gets the whole list.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import reduce
 from typing import Final
 
 from outlast._internal.assess.cases import (
-    SEVERITY,
-    CaseContext,
     CombinedFix,
     Confirmed,
     FailureCase,
+    FindingKey,
+    Proof,
     setting_texts,
 )
-from outlast._internal.assess.experiment import Experiment, experiment_of
-from outlast._internal.assess.judge import is_tested, standard_cases, unaccepted_findings
+from outlast._internal.assess.judge import standard_cases, unaccepted_findings
+from outlast._internal.assess.repair.bisection import merge_edits
+from outlast._internal.assess.repair.known_remedies import (
+    FixPart,
+    RemedyChoice,
+    choosing_order,
+    merge_remedies,
+)
+from outlast._internal.assess.repair.line_repairs import HypothesisCache, LineRepairs
+from outlast._internal.assess.repair.rounds import FixRound, Retest
+from outlast._internal.assess.repeats import PendingTrial, list_runs_for_verdict, repeat_for_proof
 from outlast._internal.assess.trials import Settings, Trial
-from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.lab.interfaces.assessment import Remedy
-from outlast._internal.results.history.assessment import FindingKind
 
 ROUNDS_MAX: Final = 4
-
-
-class Retest:
-    """The standard failures on a cluster with changed settings, and the failures that only that cluster has.
-
-    Attributes:
-        cases: The failures by drill name.
-        refused: A message for each failure that cannot run with the change.
-    """
-
-    def __init__(self, before: Sequence[FailureCase], settings: Settings) -> None:
-        self.cases: dict[str, FailureCase] = {}
-        self.refused: list[str] = []
-        self._settings = settings
-        for case in before:
-            trial = case.trial_with(settings)
-            if isinstance(trial, str):
-                self._refuse(case.experiment.drill.name, trial)
-            else:
-                self._add(trial.experiment, like=case)
-        if self.cases:
-            self._add_new_failures({case.experiment.drill.name for case in before})
-
-    def _add_new_failures(self, known: Collection[str]) -> None:
-        like = next(iter(self.cases.values()))
-        selection = like.selection
-        spec = like.experiment.spec
-        place = like.experiment.place
-        runnable = place.runnable_failures(spec)
-        for failure in runnable:
-            name = failure.drill.name
-            if name in known or failure.replaces in known or name in selection.skipped:
-                continue
-            if not selection.lists(failure, runnable) or not selection.selects(name):
-                continue
-            try:
-                self._add(experiment_of(failure, spec, like.objectives.rto_s, place), like=like)
-            except (ConfigError, UnavailableError) as error:
-                self._refuse(name, error.message)
-
-    def _add(self, experiment: Experiment, *, like: FailureCase) -> None:
-        self.cases[experiment.drill.name] = FailureCase(
-            experiment,
-            like.objectives,
-            like.remedied,
-            selection=like.selection,
-            context=CaseContext(like.trials, like.review, self._settings),
-        )
-
-    def _refuse(self, name: str, reason: str) -> None:
-        self.refused.append(f"{name} cannot be run here: {reason}")
-
-
-@dataclass(frozen=True, slots=True)
-class FixRound:
-    """One proposed change, with the results of its ``Retest``. They are empty until one of its runs has started."""
-
-    remedy: Remedy
-    cases: Mapping[str, FailureCase] = field(default_factory=dict)
-    refused: Sequence[str] = ()
-
-    @property
-    def findings(self) -> list[Confirmed]:
-        """The findings that would fail the changed cluster."""
-        return unaccepted_findings(list(self.cases.values()))
-
-    @property
-    def is_complete(self) -> bool:
-        """Whether every failure has a verdict."""
-        return bool(self.cases) and not self.refused and all(map(is_tested, self.cases.values()))
+"""How many times known remedies are added to the change."""
 
 
 @dataclass(frozen=True, slots=True)
 class FixProposal:
-    """The rounds that the findings so far call for, and the change of the last one, if there is any."""
+    """What the runs so far say about a fix.
 
+    Attributes:
+        rounds: The changes that were tried on the way. The last is that of ``fix``.
+        is_final: Whether nothing is left to add or to drop, so that the whole list may run.
+        has_cured: Whether each part has cured its finding in a run.
+        experiments: The runs that decide whether to add or to drop a part.
+        rejected: For each finding, the known remedies that did not cure it, and what happened with them.
+    """
+
+    lines: LineRepairs
     rounds: Sequence[FixRound] = ()
     fix: CombinedFix | None = None
+    is_final: bool = True
+    has_cured: bool = False
+    experiments: Sequence[PendingTrial] = ()
+    rejected: Mapping[FindingKey, tuple[Settings, str]] = field(default_factory=dict)
+
+    @property
+    def offered(self) -> CombinedFix:
+        """The fix, which is empty if there is none."""
+        return self.fix or CombinedFix(Remedy({}, ""), {})
 
     @property
     def retested(self) -> list[FailureCase]:
@@ -112,11 +71,12 @@ class FixProposal:
 
 
 class FixSearch:
-    """Derives the proposed change from the runs so far. It keeps nothing but a cache of slow preparations.
+    """Derives the proposed change from the runs so far. It keeps nothing but caches of slow preparations.
 
     Args:
         corrections: The settings that correct the review's errors.
-        precautions: The settings to add to any fix.
+        precautions: The remedies for races that the review predicts. They are tried on a finding that first appears
+            with a change.
     """
 
     def __init__(
@@ -125,95 +85,187 @@ class FixSearch:
         corrections: Settings | None = None,
         precautions: Sequence[Remedy] = (),
     ) -> None:
-        self._before = standard_cases(cases)
-        self._corrections = corrections or {}
-        self._precautions = precautions
+        self.before = standard_cases(cases)
+        self.corrections = Remedy(corrections or {}, "")
+        self.precautions = precautions
+        self.hypotheses = HypothesisCache(self.before)
         self._retests: dict[tuple[str, ...], Retest] = {}
 
     def propose(self) -> FixProposal:
-        """Extend the change round by round, until it leaves no finding that has an untried remedy."""
-        rounds: list[FixRound] = []
-        parts: dict[tuple[str, FindingKind], Remedy] = {}
-        change = Remedy(self._corrections, "")
-        findings = list(filter(_came_first, unaccepted_findings(self._before)))
-        while len(rounds) < ROUNDS_MAX:
-            tried = [earlier.remedy.settings for earlier in rounds]
-            for finding, part in list(self._choose_remedies(findings, change.settings, tried, parts)):
-                change = _extended(change, part)
-                parts[finding.key] = _extended(parts.get(finding.key, Remedy({}, "")), part)
-            if not change.settings or change.settings in tried:
-                break
-            if not rounds:
-                change = self._add_precautions(change)
-            rounds.append(self._read_round(change))
-            findings = rounds[-1].findings
-        if not rounds:
-            return FixProposal()
-        return FixProposal(rounds, CombinedFix(rounds[-1].remedy, parts))
+        return _Derivation(self).derive()
 
     def prepare_retest(self, settings: Settings) -> Retest:
         """Return the failures with changed settings. The first call for those settings takes seconds."""
         key = setting_texts(settings)
         if key not in self._retests:
-            self._retests[key] = Retest(self._before, settings)
+            self._retests[key] = Retest(self.before, settings)
         return self._retests[key]
 
-    def _read_round(self, change: Remedy) -> FixRound:
-        if not any(case.trials.has_begun(change.settings) for case in self._before):
-            return FixRound(change)
-        retest = self.prepare_retest(change.settings)
-        return FixRound(change, retest.cases, retest.refused)
 
-    def _can_apply(self, settings: Settings) -> bool:
-        return isinstance(self._before[0].trial_with(settings), Trial)
+class _Derivation:
+    """Replays the search from its start, up to the first run that is missing.
 
-    def _add_precautions(self, change: Remedy) -> Remedy:
-        for precaution in self._precautions:
-            extended = _extended(change, precaution)
-            if self._can_apply(extended.settings):
-                change = extended
-        return change
+    Each step returns whether it has altered the change.
+    """
 
-    def _choose_remedies(
-        self,
-        findings: Sequence[Confirmed],
-        settings: Settings,
-        tried: Sequence[Settings],
-        parts: Mapping[tuple[str, FindingKind], Remedy],
-    ) -> Iterator[tuple[Confirmed, Remedy]]:
-        """Yield each finding with its smallest remedy that is untried and compatible with those already chosen.
+    def __init__(self, search: FixSearch) -> None:
+        self._search = search
+        self._before = search.before
+        self._original = list(filter(_came_first, unaccepted_findings(self._before)))
+        self._findings = self._original
+        self._parts: list[FixPart] = []
+        self._doubtful: set[FixPart] = set()
+        self._rounds: list[FixRound] = []
+        self._rounds_left = ROUNDS_MAX
+        self._failed_with: dict[FindingKey, list[Settings]] = defaultdict(list)
+        self._rejected: dict[FindingKey, tuple[Settings, str]] = {}
+        self._lines = LineRepairs(search.hypotheses)
+        self._experiments: list[PendingTrial] = []
 
-        If two remedies set the same key, the value for the more severe finding wins.
-        """
-        added: dict[str, object] = {}
-        served: list[tuple[Confirmed, Remedy]] = []
-        chosen = [(kind, part) for (_, kind), part in parts.items()]
-        for finding in sorted(
-            findings, key=lambda finding: (SEVERITY[finding.kind], -len(finding.candidates()))
-        ):
-            # A finding whose cause was not identified has fewer candidates. If an earlier finding of the same kind has
-            # all of them, reuse the remedy that was chosen for it.
-            shared = [
-                part for other, part in served if other.kind is finding.kind and _has_fewer(finding, other)
-            ]
-            for candidate in shared[:1] or finding.candidates():
-                if candidate.erases_data and self._corrections and not tried:
-                    continue
-                if any(_undoes(finding.kind, candidate, kind, part) for kind, part in chosen):
-                    continue
-                own = {key: added.get(key, value) for key, value in candidate.settings.items()}
-                is_new = not any(candidate.settings.items() <= earlier.items() for earlier in tried)
-                if is_new and self._can_apply({**settings, **added, **own}):
-                    if candidate not in finding.candidates() and finding.symptom.causes:
-                        # The reused remedy does not address this finding's cause, so it is not listed as its fix.
-                        yield finding, Remedy({}, "")
-                        break
-                    adds_cost = own == candidate.settings or own.keys() - added.keys()
-                    yield finding, Remedy(own, candidate.cost if adds_cost else "")
-                    added |= own
-                    served.append((finding, candidate))
-                    chosen.append((finding.kind, candidate))
-                    break
+    def derive(self) -> FixProposal:
+        if not any(case.experiment.place.tries_fixes for case in self._before):
+            self._add_known_remedies()  # no round would ever be decided
+        while self._read_round():
+            if self._add_known_remedies() or self._drop_useless_parts():
+                continue
+            if any(list_runs_for_verdict(self._before)) and self._findings:
+                break  # the search of lines starts from the evidence of all the runs
+            if not (self._add_line_edits() or self._drop_unneeded_part()):
+                return self._conclude(is_final=not self._experiments)
+        return self._conclude(is_final=False)
+
+    def _combine(self, parts: Sequence[FixPart]) -> Remedy:
+        return reduce(merge_remedies, (part.remedy for part in parts), self._search.corrections)
+
+    @property
+    def _settings(self) -> Settings:
+        return self._combine(self._parts).settings
+
+    def _read_round(self) -> bool:
+        """Take the findings that remain with the present change. Return False if runs are missing for that."""
+        change = self._combine(self._parts)
+        if not change.settings:
+            self._findings = self._original
+            return True
+        failing = {finding.case.experiment.drill.name for finding in self._original}
+        failing.update(name for name, _kind in self._failed_with)
+        survived = {case.experiment.drill.name for case in self._before} - failing
+        latest = FixRound(change, survived=survived)
+        if self._before[0].trials.has_begun(change.settings):
+            retest = self._search.prepare_retest(change.settings)
+            latest = FixRound(change, retest.cases, retest.refused, survived)
+        self._rounds.append(latest)
+        if failing and not latest.is_decided:
+            return False
+        self._findings = latest.findings
+        for finding in self._findings:
+            self._failed_with[finding.key].append(change.settings)
+            self._doubtful.update(part for part in self._parts if part.finding.key == finding.key)
+        return True
+
+    def _add_known_remedies(self) -> bool:
+        if not self._rounds_left:
+            return False
+        choice = RemedyChoice(self._parts, self._can_add)
+        for finding in sorted(self._findings, key=choosing_order):
+            choice.serve(finding, self._list_untried(finding))
+        if not choice.parts:
+            return False
+        self._parts += choice.parts
+        self._rounds_left -= 1
+        return True
+
+    def _can_add(self, settings: Settings) -> bool:
+        return isinstance(self._before[0].trial_with({**self._settings, **settings}), Trial)
+
+    def _list_untried(self, finding: Confirmed) -> list[Remedy]:
+        candidates = list(finding.candidates())
+        if not self._is_original(finding) and finding.seeks_fix:
+            candidates += self._search.precautions
+        tried = self._failed_with.get(finding.key, [])
+        untried = []
+        for remedy in candidates:
+            is_premature = remedy.erases_data and self._search.corrections.settings and not tried
+            if not is_premature and not any(remedy.settings.items() <= earlier.items() for earlier in tried):
+                untried.append(remedy)
+        return untried
+
+    def _is_original(self, finding: Confirmed) -> bool:
+        return any(finding.key == original.key for original in self._original)
+
+    def _drop_useless_parts(self) -> bool:
+        """Drop the parts whose findings remain although all their known remedies have been tried."""
+        settings = self._settings
+        kept = []
+        for part in self._parts:
+            attempt = part.finding.attempt(settings)
+            if attempt.proof is Proof.FAILED:
+                self._failed_with[part.finding.key].append(settings)
+                self._rejected[part.finding.key] = (
+                    self._parts_by_finding()[part.finding.key].settings,
+                    attempt.result,
+                )
+            else:
+                kept.append(part)
+        if kept == self._parts:
+            return False
+        # A remedy for a side effect may have lost its purpose together with the part that had that effect.
+        side_effects = [part for part in kept if not self._is_original(part.finding)]
+        self._doubtful.update(side_effects)
+        self._parts = kept if kept != side_effects or self._search.corrections.settings else []
+        return True
+
+    def _add_line_edits(self) -> bool:
+        cure = self._lines.find_cure(self._findings, self._settings)
+        self._experiments += self._lines.wanted
+        if cure is None:
+            return False
+        self._doubtful.update(self._parts)
+        self._parts.append(FixPart(cure.finding, Remedy(merge_edits(cure.edits), "")))
+        return True
+
+    def _drop_unneeded_part(self) -> bool:
+        """Run the failure of each doubtful part without that part, and drop the first that makes no difference."""
+        if self._experiments:
+            return False
+        wanted = []
+        for part in filter(self._doubtful.__contains__, self._parts):
+            alike = [other for other in self._parts if other.remedy.settings == part.remedy.settings]
+            rest = [other for other in self._parts if other not in alike]
+            settings = self._combine(rest).settings
+            if not settings or settings == self._settings:
+                continue
+            attempts = [other.finding.attempt(settings) for other in alike]
+            if all(attempt.proof is Proof.VERIFIED for attempt in attempts):
+                self._parts = rest
+                return True
+            if all(attempt.proof is not Proof.FAILED for attempt in attempts):
+                wanted.append(next(filter(None, map(repeat_for_proof, attempts))))
+        self._experiments = wanted
+        return False
+
+    def _parts_by_finding(self) -> dict[FindingKey, Remedy]:
+        remedies: dict[FindingKey, Remedy] = {}
+        for part in self._parts:
+            remedies[part.finding.key] = merge_remedies(
+                remedies.get(part.finding.key, Remedy({}, "")), part.remedy
+            )
+        return remedies
+
+    def _conclude(self, *, is_final: bool) -> FixProposal:
+        change = self._combine(self._parts)
+        proposal = FixProposal(
+            self._lines, is_final=is_final, experiments=self._experiments, rejected=self._rejected
+        )
+        if not change.settings:
+            return proposal
+        has_run = any(case.first.is_complete for case in self._rounds[-1].cases.values())
+        return replace(
+            proposal,
+            rounds=self._rounds,
+            fix=CombinedFix(change, self._parts_by_finding()),
+            has_cured=has_run and all(part.finding.is_cured_by(change.settings) for part in self._parts),
+        )
 
 
 def _came_first(finding: Confirmed) -> bool:
@@ -226,34 +278,3 @@ def _came_first(finding: Confirmed) -> bool:
     detour = trial.showing(finding.kind)[0].detour
     runs = [run for run in trial.outcomes if run.detour == detour]
     return finding.kind in next(run for run in runs if finding.kind in run.found or not run.gap).found
-
-
-def _undoes(kind: FindingKind, remedy: Remedy, other_kind: FindingKind, other: Remedy) -> bool:
-    """Return whether two remedies pull the same setting in opposite directions.
-
-    A needless failover calls for longer timeouts, whereas other findings can call for shorter ones. Two remedies
-    therefore conflict if exactly one is for a needless failover and they give a setting different values.
-    """
-    is_opposite = (kind is FindingKind.NEEDLESS_FAILOVER) != (other_kind is FindingKind.NEEDLESS_FAILOVER)
-    return is_opposite and any(
-        other.settings.get(key, value) != value for key, value in remedy.settings.items()
-    )
-
-
-def _has_fewer(finding: Confirmed, other: Confirmed) -> bool:
-    own = finding.candidates()
-    return bool(own) and all(candidate in other.candidates() for candidate in own)
-
-
-def _extended(change: Remedy, part: Remedy) -> Remedy:
-    """Merge two remedies.
-
-    Their ``cost`` texts, which describe what the user gives up, are joined. The text of ``change`` is dropped if
-    ``part`` overrides every setting in ``change`` and has a text of its own.
-    """
-    is_superseded = change.settings.keys() <= part.settings.keys()
-    costs = [part.cost] if is_superseded and part.cost else [change.cost, part.cost]
-    sentences = (
-        sentence.removesuffix(".") + "." for cost in costs for sentence in cost.split(". ") if sentence
-    )
-    return Remedy({**change.settings, **part.settings}, " ".join(dict.fromkeys(sentences)))

@@ -2,15 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Final
 
 from outlast._internal.assess.cases import setting_texts
+from outlast._internal.assess.repair.naming import name_changed_lines
 from outlast._internal.assess.trials import Settings
-from outlast._internal.results.history.assessment import Assessment, ConfigChange, TriedRemedy
+from outlast._internal.results.history.assessment import (
+    AssessedFinding,
+    Assessment,
+    ConfigChange,
+    TriedRemedy,
+)
 from outlast._internal.results.history.review import REVIEW_KEY
 
 CORRECTIONS: Final = {REVIEW_KEY: "corrected"}
@@ -22,9 +28,13 @@ class PatchWriter:
 
     Args:
         changes: Returns the diffs and steps that apply some settings. It is slow, so its results are cached.
+        hosts: The names of the cluster's hosts.
     """
 
-    def __init__(self, changes: Callable[[Settings], tuple[ConfigChange, ...]]) -> None:
+    def __init__(
+        self, changes: Callable[[Settings], tuple[ConfigChange, ...]], hosts: Collection[str] = ()
+    ) -> None:
+        self._hosts = hosts
         self._changes = changes
         self._known: dict[tuple[str, ...], tuple[ConfigChange, ...]] = {}
 
@@ -36,7 +46,19 @@ class PatchWriter:
         """
         complete = partial(self._with_changes, only_cached=only_cached)
         findings = tuple(replace(finding, remedy=complete(finding.remedy)) for finding in assessment.findings)
+        findings = tuple(self._with_proved_lines(finding, findings) for finding in findings)
         return replace(assessment, findings=findings, recommendation=complete(assessment.recommendation))
+
+    def _with_proved_lines(
+        self, finding: AssessedFinding, others: Sequence[AssessedFinding]
+    ) -> AssessedFinding:
+        """Name the lines that a known remedy has changed, unless it includes the remedy of another finding."""
+        remedy = finding.remedy
+        if finding.suspects or remedy is None or not remedy.has_cured or remedy.corrects_review:
+            return finding
+        if any(other.remedy and other.remedy.settings.items() < remedy.settings.items() for other in others):
+            return finding
+        return replace(finding, suspects=name_changed_lines(remedy.changes, self._hosts))
 
     def stored(self, assessment: Assessment) -> Assessment:
         """Return the assessment with its diffs and steps, and write any recommended diffs to ``fix.patch``."""

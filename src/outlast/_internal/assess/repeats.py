@@ -5,15 +5,15 @@ A repeat only adds a record to the journal. It can settle what an earlier run le
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import Final
 
 from outlast._internal.assess.cases import Attempt, Confirmed, FailureCase, Proof
 from outlast._internal.assess.judge import judge_failure
 from outlast._internal.assess.outcome import DATA_KINDS
-from outlast._internal.assess.trials import Trial
+from outlast._internal.assess.trials import Settings, Trial
 from outlast._internal.results.checkers.base import Verdict
 from outlast._internal.results.history.assessment import FindingKind
 from outlast._internal.results.history.coverage import TAKES_OVER, HostDuty, undecided_duties
@@ -49,6 +49,16 @@ class PendingTrial:
     detour: str = ""
 
 
+def list_runs_for_verdict(cases: Sequence[FailureCase]) -> Iterator[PendingTrial]:
+    """Yield the first run of each failure that has had none, and then the repeats."""
+    if cannot_start(cases):
+        return
+    for case in cases:
+        if not case.first.outcomes:
+            yield PendingTrial(case.first)
+    yield from filter(None, map(repeat_for_verdict, cases))
+
+
 def repeat_for_verdict(case: FailureCase) -> PendingTrial | None:
     """Return the repeat that a failure needs after its runs so far, or None."""
     trial = case.first
@@ -71,14 +81,22 @@ def repeat_for_proof(attempt: Attempt, *, is_extra: bool = False) -> PendingTria
     return PendingTrial(attempt.trial, is_extra, reason)
 
 
-def repeat_for_frequency(finding: Confirmed) -> PendingTrial | None:
-    """Return an optional run that shows how often a severe finding occurs, or None."""
-    trial = finding.case.first
-    if finding.kind not in SEVERE or finding.is_accepted:
+def repeat_for_frequency(finding: Confirmed, fix: Settings) -> PendingTrial | None:
+    """Return a run that shows how often a severe finding occurs, and so how many clean runs verify its fix."""
+    if finding.kind not in SEVERE or finding.is_accepted or finding.case.selection.is_shortened:
         return None
+    if finding.attempt(fix).proof is Proof.FAILED:
+        return None
+    pending = repeat_as_control(finding)
+    return replace(pending, is_extra=True) if pending else None
+
+
+def repeat_as_control(finding: Confirmed) -> PendingTrial | None:
+    """Return another run of the trial that showed a finding, unless it has had enough."""
+    trial = finding.case.first
     if len(trial.outcomes) >= RUNS_MAX or trial.is_hopeless:
         return None
-    return PendingTrial(trial, is_extra=True, repeat=RepeatReason.CONFIRMATION)
+    return PendingTrial(trial, repeat=RepeatReason.CONFIRMATION)
 
 
 def cannot_start(cases: Sequence[FailureCase]) -> bool:

@@ -16,11 +16,14 @@ from outlast._internal.assess.cases import (
     grouped,
     settings_text,
 )
-from outlast._internal.assess.fix import FixProposal, FixRound
+from outlast._internal.assess.evidence import UNDECIDED, explain
+from outlast._internal.assess.fix import FixProposal
 from outlast._internal.assess.judge import is_tested, standard_cases, unaccepted_findings
 from outlast._internal.assess.outcome import RunOutcome
+from outlast._internal.assess.repair.naming import name_suspects
+from outlast._internal.assess.repair.rounds import FixRound
 from outlast._internal.assess.repeats import cannot_start
-from outlast._internal.assess.settling import differences_to_check, predicted_advice, predicted_cause
+from outlast._internal.assess.settling import predicted_advice, predicted_cause
 from outlast._internal.assess.trials import Settings, Trial
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.base.wording import joined, sentence
@@ -49,6 +52,7 @@ _ENDED_BEFORE: Final = {
     "stopped": "the assessment had to stop",
     "exitfirst": "--exitfirst ended the assessment",
 }
+_LOG_LINES_SHOWN: Final = 3
 _SEE_DUTY: Final = "Correct what the failed duty names, and assess again."
 _CUT_SHORT: Final = "Writes did not resume unaided, but Outlast did not wait for as long as your RTO"
 _ONLY_ON_REUSED_LAB: Final = (
@@ -65,7 +69,8 @@ def list_findings(
     # Register the recommended change first, so that its settings take precedence over other advice.
     _recommended(cases, proposal, advice)
     confirmed = [
-        _confirmed(group, proposal, advice, is_harmless=is_harmless) for group in grouped(cases, proposal.fix)
+        _confirmed(group, proposal, advice, is_harmless=is_harmless)
+        for group in grouped(cases, proposal.offered)
     ]
     suspects: dict[FindingKind, list[FailureCase]] = {}
     for case in cases:
@@ -89,16 +94,20 @@ def _confirmed(
 ) -> AssessedFinding:
     lead = group[0]
     trial, worst = lead.case.first, lead.worst
-    sighting = replace(worst.found[lead.kind], summary=_summary_with_detours(lead))
+    sighting = explain(worst.found[lead.kind], proposal.lines.hypotheses.passing)
+    sighting = replace(sighting, summary=_summary_with_detours(lead))
     remedy = None
     if (lead.kind, sighting.rules) not in _causes_left(proposal):
-        remedy = _remedy(lead, proposal.fix, is_harmless=is_harmless)
-    no_remedy = advice.adopt(remedy.settings) if remedy else _no_remedy(lead, proposal.fix, advice)
+        remedy = _remedy(lead, proposal.offered, is_harmless=is_harmless)
+    no_remedy = advice.adopt(remedy.settings) if remedy else _no_remedy(lead, proposal, advice)
     if reason := lead.intended_wait:
         summary = f"Writes stopped for {lead.size(worst):.1f} s, and by design only a repair ends that"
         sighting = replace(sighting, summary=summary, cause=sentence(reason[0].upper() + reason[1:]))
     elif lead.kind is FindingKind.SLOW_RECOVERY and not lead.is_risk and _was_cut_short(lead.case, worst):
         sighting = replace(sighting, cause=f"{sentence(_CUT_SHORT)} {sighting.cause}".rstrip())
+    suspects = name_suspects(lead, proposal)
+    if lead.predictions or (remedy and remedy.has_cured) or any(suspect.is_proved for suspect in suspects):
+        sighting = replace(sighting, cause=sighting.cause.replace(UNDECIDED, "").strip())
     if predicted := predicted_cause(lead.predictions):
         sighting = replace(sighting, cause=f"{predicted} {sighting.cause}".rstrip())
     if not lead.is_risk and all(run.on_reused_lab for run in trial.showing(lead.kind)):
@@ -128,6 +137,8 @@ def _confirmed(
         store=worst.store,
         remedy=None if no_remedy else remedy,
         no_remedy=no_remedy,
+        suspects=suspects,
+        log_lines=sighting.log_lines[:_LOG_LINES_SHOWN],
     )
 
 
@@ -139,7 +150,7 @@ def _summary_with_detours(finding: Confirmed) -> str:
     return "; ".join(dict.fromkeys(by_detour.values()))
 
 
-def _remedy(finding: Confirmed, fix: CombinedFix | None = None, *, is_harmless: bool) -> TriedRemedy | None:
+def _remedy(finding: Confirmed, fix: CombinedFix, *, is_harmless: bool) -> TriedRemedy | None:
     if (chosen := finding.remedy(fix)) is None:
         return None
     remedy, attempt = chosen
@@ -154,6 +165,7 @@ def _remedy(finding: Confirmed, fix: CombinedFix | None = None, *, is_harmless: 
         corrects_review=REVIEW_KEY in remedy.settings,
         cost=remedy.cost,
         verified=is_verified,
+        has_cured=is_gone,
         result=result,
         acked_lost=outcome.acked_lost if outcome else None,
         outage_s=outcome.outage_s if outcome else None,
@@ -162,7 +174,7 @@ def _remedy(finding: Confirmed, fix: CombinedFix | None = None, *, is_harmless: 
     )
 
 
-def _no_remedy(finding: Confirmed, fix: CombinedFix | None, advice: ReportAdvice) -> str:
+def _no_remedy(finding: Confirmed, proposal: FixProposal, advice: ReportAdvice) -> str:
     if finding.case.experiment.program:
         return finding.worst.found[finding.kind].advice
     if finding.is_risk:
@@ -175,20 +187,15 @@ def _no_remedy(finding: Confirmed, fix: CombinedFix | None, advice: ReportAdvice
         return advice.without_remedy(finding) or "Fixes are tested only for the failures of the list."
     if finding.case.selection.exits_first:
         return "No fix was sought, because of --exitfirst."
-    remedies = [fix.change] if fix and finding.key in fix.parts else finding.candidates()
-    tried, disproved = [], set[str]()
-    for remedy in remedies:
-        attempt = finding.attempt(remedy.settings)
-        if attempt.proof is Proof.FAILED:
-            tried.append(f"With {settings_text(_public(remedy.settings))}: {attempt.result}.")
-            disproved.update(remedy.settings)
+    searched = proposal.lines.describe_outcome(finding)
+    if searched and proposal.lines.cure_of(finding):
+        return searched
+    disproved, result = proposal.rejected.get(finding.key, ({}, ""))
+    tried = f"With {settings_text(disproved)}: {sentence(result)}" if disproved else ""
     untried = [item for item in finding.predictions if f"{REVIEW_KEY}.{item.rule}" not in disproved]
-    if correction := predicted_advice(untried):
-        return " ".join([*tried, correction])
-    if finding.worst.has_failed_duty or finding.case.experiment.failure.repeats:
-        tried.append(differences_to_check(finding.case.review, finding.worst, finding.case.experiment))
+    next_step = predicted_advice(untried) or advice.without_remedy(finding)
     fallback = _SEE_DUTY if finding.worst.has_failed_duty else NO_KNOWN_SETTING
-    return " ".join(filter(None, [*tried, advice.without_remedy(finding)])) or fallback
+    return " ".join(filter(None, [tried, searched, next_step])) or fallback
 
 
 def _suspected(kind: FindingKind, cases: Sequence[FailureCase], seed: int) -> AssessedFinding:
@@ -364,6 +371,7 @@ def _recommended(
         acked_lost=max((run.acked_lost for run in runs if run.acked_lost is not None), default=None),
         outage_s=max((run.outage_s for run in runs if run.outage_s is not None), default=None),
         corrects_review=REVIEW_KEY in settings,
+        has_cured=proposal.has_cured,
     )
 
 

@@ -6,17 +6,13 @@ import asyncio
 import contextlib
 import math
 import shutil
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable
 from functools import cached_property
 from typing import Final
 
-from outlast._internal.assess import result, suspects
+from outlast._internal.assess import result
 from outlast._internal.assess.budget import TimeBudget, clock_time
-from outlast._internal.assess.cases import FailureCase
 from outlast._internal.assess.drill_files import DrillFiles
-from outlast._internal.assess.judge import standard_cases, unaccepted_findings
-from outlast._internal.assess.lab_place import LabPlace
 from outlast._internal.assess.patch_writer import PatchWriter
 from outlast._internal.assess.place import (
     AssessedPlace,
@@ -24,34 +20,28 @@ from outlast._internal.assess.place import (
 )
 from outlast._internal.assess.plan import RunnablePlan
 from outlast._internal.assess.record import FinishedRun, open_journal
-from outlast._internal.assess.repeats import PendingTrial, cannot_start
+from outlast._internal.assess.repeats import PendingTrial
 from outlast._internal.assess.schedule import choose_run, has_exited_first, list_wanted_runs
+from outlast._internal.assess.simulation import Simulation
 from outlast._internal.assess.state import AssessmentState
 from outlast._internal.assess.status import TrialStatus, statuses
-from outlast._internal.assess.stored_proposals import load_proposals, save_proposals
 from outlast._internal.assess.trial_run import describe_end, describe_start, run_trial
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.config.writing import written
 from outlast._internal.base.private_files import write_private
 from outlast._internal.base.wording import plural
-from outlast._internal.experiments.campaigns.executor import Executor
-from outlast._internal.experiments.campaigns.outcome import RunEnd
-from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.results.history.assessment import (
     Assessment,
-    UntestedItem,
 )
 from outlast._internal.results.history.assessment_store import in_use, save_assessment
 from outlast._internal.results.history.journal import Journal
 from outlast._internal.results.history.store import is_stored
 
-_SEARCH_MAX_S: Final = 20.0
 _WITH_DRILLS_MAX_S: Final = 110.0
 """The time limit, in seconds, for the simulation plus the lab runs of the drills that the simulation proposes.
 
 The limit is short because both happen after the verdict is known, and they delay the report.
 """
-SIMULATED_SHARE: Final = 0.1
 _POLL_S: Final = 0.5
 
 
@@ -66,7 +56,9 @@ class PlanRunner:
             request.budget_s, request.started_ns, lambda: request.may_run_over and not state.is_complete
         )
         self._estimates = plan.estimates()
-        self._patches = PatchWriter(request.changes)
+        self._patches = PatchWriter(request.changes, [member.name for member in plan.spec.members()])
+        self._simulation = Simulation(state, self._budget, self._report)
+        self._idle_work: asyncio.Task[None] | None = None
         self._activity = ""
         self._has_told_verdict = False
         self._saved: Assessment | None = None
@@ -149,11 +141,13 @@ class PlanRunner:
             self._tell_verdict()
             await self._run_trials()
             if self._plan.simulates and state.is_complete and not has_exited_first(state.cases):
-                await self._simulate()
-                if any(case.suspicion for case in state.cases):
+                if self._plan.request.may_run_over:
+                    self._simulation.add_suspects()
                     await self._write_drills()
-                    await self._run_trials()
+                else:
+                    await self._simulate_within_budget()
         finally:
+            await self._end_idle_work()
             try:
                 if not state.stop:
                     await self._place.leave()
@@ -168,6 +162,8 @@ class PlanRunner:
                 is_full = self._start_runs(running)
                 if not running:
                     return
+                if not is_full:
+                    self._simulate_if_idle()
                 await self._write_drills()
                 await self._add_patches()
                 done = await self._wait(set(running), is_full=is_full)
@@ -203,8 +199,10 @@ class PlanRunner:
         return True
 
     def _cancel_superseded(self, running: dict[asyncio.Task[None], PendingTrial]) -> None:
-        """Cancel the tests of a proposed change that a later finding has replaced."""
-        wanted = [{}, *(fix_round.remedy.settings for fix_round in self._state.search.propose().rounds)]
+        """Cancel the tests of a change that the search has left behind."""
+        proposal = self._state.search.propose()
+        wanted = [{}, *(fix_round.remedy.settings for fix_round in proposal.rounds)]
+        wanted += [pending.trial.settings for pending in proposal.experiments]
         for task, pending in running.items():
             if not pending.is_extra and pending.trial.settings not in wanted and not task.cancelling():
                 task.cancel()
@@ -249,52 +247,29 @@ class PlanRunner:
         if outcome.is_evidence:
             self._estimates.learn_trial(trial, record.took_s)
 
-    async def _simulate(self) -> None:
-        """Simulate the cluster to find further drills that may break it, and queue those drills for real runs.
-
-        The simulation uses the recommended configuration, or the user's own if no change is recommended.
-        """
-        state = self._state
-        proposal = state.search.propose()
-        cases = standard_cases(state.cases)
-        if proposal.retested and result.recommend_change(state.cases, proposal):
-            cases = proposal.retested
-        if stored := load_proposals(self._place.store):
-            state.proposals = stored
-        else:
-            await self._search_simulation(cases)
-        known = {finding.kind for finding in unaccepted_findings(cases)}
-        for failure, suspicion in state.proposals.suspects:
-            if suspicion.kind not in known:
-                state.add_suspect(failure, suspicion, cases[0].first)
-
-    async def _search_simulation(self, cases: Sequence[FailureCase]) -> None:
-        assert isinstance(self._place, LabPlace)
-        state, budget, executor = self._state, self._budget, self._place.simulator
-        spec, settings = cases[0].experiment.spec, cases[0].first.settings
-        simulated = system(spec.system).simulated_spec(spec)
-        share_s = min(budget.limit_s * SIMULATED_SHARE, _SEARCH_MAX_S)
-        seconds = min(share_s, budget.left_s / suspects.OVERRUN)
-        reason = (
-            "the cluster does not start" if cannot_start(cases) else suspects.obstacle(simulated, seconds)
-        )
-        state.proposals.not_tested = [UntestedItem(suspects.WHAT, reason or "the assessment was interrupted")]
-        if reason:
+    def _simulate_if_idle(self) -> None:
+        """Start the simulation beside the last runs. With a budget of the user's, it follows them instead."""
+        if self._idle_work or not self._plan.simulates or not self._plan.request.may_run_over:
             return
-        self._save()
+        if self._state.search.propose().is_final:
+            self._idle_work = asyncio.create_task(self._simulation.run(places=1))
+
+    async def _simulate_within_budget(self) -> None:
+        """Simulate, and give the drills that this proposes a real run."""
         await self._add_patches()
-        budget.deadline_s = budget.elapsed_s + _WITH_DRILLS_MAX_S
-        self._announce(f"simulating for {seconds:.0f} s")
-        standard = [case.experiment.failure for case in cases]
-        share = _Share(executor, max(1, executor.places))
-        state.proposals = await suspects.propose(simulated, standard, share, seconds, self._plan.request.seed)
-        self._activity = ""
-        if effort := state.proposals.effort:
-            state.proposals.with_fix = bool(settings)
-            save_proposals(self._place.store, state.proposals)
-            self._announce(
-                f"simulated {effort.scenarios:,} scenarios; suspects: {len(state.proposals.suspects)}"
-            )
+        self._budget.deadline_s = self._budget.elapsed_s + _WITH_DRILLS_MAX_S
+        await self._simulation.run(places=max(1, self._place.capacity))
+        self._simulation.add_suspects()
+        if any(case.suspicion for case in self._state.cases):
+            await self._write_drills()
+            await self._run_trials()
+
+    async def _end_idle_work(self) -> None:
+        if task := self._idle_work:
+            task.cancel()
+            await _ended({task})
+            if not task.cancelled():
+                task.result()
 
     async def _write_drills(self) -> None:
         """Write the drill files with which the user can start any failure's lab.
@@ -339,18 +314,8 @@ class PlanRunner:
             self._plan.request.on_verdict(saved)
 
     def _has_optional_work(self) -> bool:
-        return self._plan.simulates or any(list_wanted_runs(self._state.cases, self._state.search))
-
-
-@dataclass(frozen=True, slots=True)
-class _Share:
-    """An executor wrapper that reports a fixed concurrency limit, ``places``, instead of the executor's own."""
-
-    executor: Executor
-    places: int
-
-    async def run(self, words: Sequence[str]) -> RunEnd:
-        return await self.executor.run(words)
+        simulates_later = self._plan.simulates and not self._plan.request.may_run_over
+        return simulates_later or any(list_wanted_runs(self._state.cases, self._state.search))
 
 
 async def _more_capacity(place: AssessedPlace, taken: float) -> None:

@@ -7,20 +7,21 @@ from dataclasses import replace
 from enum import IntEnum, auto
 from statistics import fmean
 
-from outlast._internal.assess.cases import CombinedFix, FailureCase, grouped
+from outlast._internal.assess.cases import FailureCase, grouped
 from outlast._internal.assess.experiment import Experiment
-from outlast._internal.assess.fix import FixSearch
+from outlast._internal.assess.fix import FixProposal, FixSearch
 from outlast._internal.assess.judge import standard_cases, unaccepted_findings
 from outlast._internal.assess.lab_place import OVERHEAD_S
 from outlast._internal.assess.outcome import DATA_KINDS
+from outlast._internal.assess.repair.rounds import list_runs_with_change
 from outlast._internal.assess.repeats import (
     PendingTrial,
     cannot_start,
+    list_runs_for_verdict,
     repeat_for_frequency,
     repeat_for_proof,
-    repeat_for_verdict,
 )
-from outlast._internal.assess.trials import Settings, Trial
+from outlast._internal.assess.trials import Trial
 from outlast._internal.drill.run.shared_lab import may_hand_on_lab, needs_first_primary
 
 
@@ -133,18 +134,18 @@ def list_wanted_runs(cases: Sequence[FailureCase], search: FixSearch) -> Iterato
         return
     before = standard_cases(cases)
     place = cases[0].experiment.place
-    required = list(_list_runs_for_verdict(before))
+    required = list(list_runs_for_verdict(before))
     yield from required
     if any(not pending.trial.is_running for pending in required) or has_exited_first(cases):
         return
-    fix = search.propose().fix if place.tries_fixes else None
-    if fix:
-        verifying = list(_list_runs_for_fix(before, search, fix.change.settings))
-        yield from verifying
-        if required or verifying:
-            return  # one of them may yet extend the fix, whose test the optional runs would delay
+    if not place.tries_fixes:
+        return
+    proposal = search.propose()
+    yield from proposal.experiments
+    if proposal.fix:
+        yield from _list_runs_for_fix(before, search, proposal)
     if place.explores and not cannot_start(before):
-        yield from _list_optional_runs(cases, fix)
+        yield from _list_optional_runs(cases, proposal)
 
 
 def has_exited_first(cases: Sequence[FailureCase]) -> bool:
@@ -152,42 +153,34 @@ def has_exited_first(cases: Sequence[FailureCase]) -> bool:
     return cases[0].selection.exits_first and bool(unaccepted_findings(cases))
 
 
-def _list_runs_for_verdict(cases: Sequence[FailureCase]) -> Iterator[PendingTrial]:
-    if cannot_start(cases):
-        return
-    for case in cases:
-        if not case.first.outcomes:
-            yield PendingTrial(case.first)
-    yield from filter(None, map(repeat_for_verdict, cases))
-
-
 def _list_runs_for_fix(
-    before: Sequence[FailureCase], search: FixSearch, settings: Settings
+    before: Sequence[FailureCase], search: FixSearch, proposal: FixProposal
 ) -> Iterator[PendingTrial]:
-    """Yield the runs that test the proposed change against every standard failure.
-
-    Failures that had findings, or were not tested before the change, come first. They are the most likely to show
-    that the change must be extended and tested again.
-    """
-    survived = {case.experiment.drill.name: case.experiment.title for case in before if not case.findings()}
-
-    def rank(case: FailureCase) -> tuple[bool, tuple[_SharingStage, float]]:
-        has_survived = survived.get(case.experiment.drill.name) == case.experiment.title
-        return has_survived, _quickest_order(case.experiment)
-
-    after = sorted(search.prepare_retest(settings).cases.values(), key=rank)
+    """Yield the runs with the proposed change: of the failures that showed a problem, and once it is final, of all."""
+    latest = proposal.rounds[-1]
+    settings = latest.remedy.settings
+    after = sorted(
+        search.prepare_retest(settings).cases.values(), key=lambda case: _quickest_order(case.experiment)
+    )
     if cannot_start(after):
         return
-    yield from _list_runs_for_verdict(after)
+    yield from list_runs_with_change(
+        [case for case in after if case.experiment.drill.name not in latest.survived]
+    )
+    if not proposal.is_final:
+        return
     for finding in unaccepted_findings(before):
         if pending := repeat_for_proof(finding.attempt(settings)):
             yield pending
+    yield from list_runs_with_change(after)
 
 
-def _list_optional_runs(cases: Sequence[FailureCase], fix: CombinedFix | None) -> Iterator[PendingTrial]:
-    findings = [group[0] for group in grouped(cases, fix)]
-    repeats = filter(None, map(repeat_for_frequency, findings))
-    yield from sorted(repeats, key=lambda pending: len(pending.trial.outcomes))
+def _list_optional_runs(cases: Sequence[FailureCase], proposal: FixProposal) -> Iterator[PendingTrial]:
+    """Yield the runs that use the room which the others leave."""
+    findings = [group[0] for group in grouped(cases, proposal.offered)]
+    if proposal.fix:
+        repeats = [repeat_for_frequency(finding, proposal.fix.change.settings) for finding in findings]
+        yield from sorted(filter(None, repeats), key=lambda pending: len(pending.trial.outcomes))
     for finding in findings:
         chosen = finding.remedy() if finding.is_accepted else None
         if chosen and (pending := repeat_for_proof(chosen[1], is_extra=True)):

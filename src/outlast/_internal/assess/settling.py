@@ -27,7 +27,6 @@ from outlast._internal.results.history.review import REVIEW_KEY, SERVES, ReviewI
 from outlast._internal.results.report.review import first_place, merged
 
 _HOST_DIFFERS: Final = "host-differs"
-_DIFFERENCES_SHOWN: Final = 3
 _PREDICTED: Final = frozenset({*DOWNTIME_KINDS, FindingKind.NO_REJOIN})
 
 
@@ -108,24 +107,21 @@ def predicted_advice(items: Sequence[ReviewItem]) -> str:
     return " ".join(dict.fromkeys(sentence(item.correction) for item in items))
 
 
-def differences_to_check(review: Sequence[ReviewItem], run: RunOutcome, experiment: Experiment) -> str:
-    """Return advice that points to where a host that took part in a failure departs from all the others, or ""."""
+def differences_to_check(
+    review: Sequence[ReviewItem], run: RunOutcome, experiment: Experiment
+) -> list[ReviewItem]:
+    """Return the review's notes on where a host that took part in a failure departs from all the others."""
     involved = {experiment.failure.host}
     for cell in run.duties:
         if cell.state == "failed":
             involved.update(cell.label.split(), [cell.host])
     bystanders = {node.name for node in experiment.spec.nodes} - involved
-    differing = [
+    return [
         item
         for item in review
         if item.rule == _HOST_DIFFERS
         and (WHOLE_CLUSTER in involved or bystanders.isdisjoint(item.file.split("/")))
     ]
-    return (
-        f"Check where the hosts differ. {predicted_cause(differing[:_DIFFERENCES_SHOWN])}"
-        if differing
-        else ""
-    )
 
 
 def corrections_of(items: Sequence[ReviewItem]) -> list[Remedy]:

@@ -290,6 +290,8 @@ class RemedyCatalog:
 
     def _waited_for_timeouts(self) -> bool:
         """Return whether the manager's timeouts can explain an outage. If not, shortening them only adds risk."""
+        if self.symptom.is_stuck:
+            return False
         if self._lasted_until_healed() or self.symptom.outlasted_failover or self.is_caused_by("stuck-hop"):
             return False
         if not any(self.faults()):
@@ -434,7 +436,7 @@ class RemedyCatalog:
         if not haproxy.shutdown_sessions:
             cost = "HAProxy closes a node's sessions whenever it marks the node as down, even by mistake."
             yield Remedy({"haproxy.shutdown_sessions": True}, cost)
-        if rise_s(haproxy) > 4 * rise_s(HaproxySpec()):
+        if rise_s(haproxy) > 4 * rise_s(HaproxySpec()) and not self.symptom.is_stuck:
             checks = {"haproxy.inter": "1s", "haproxy.fastinter": "500ms", "haproxy.downinter": "500ms"}
             cost = (
                 "HAProxy checks each node every second, and marks it as down after "

@@ -96,3 +96,13 @@ async def test_interrupting_the_simulation_keeps_the_verdict(assess, suggest):
     task.cancel()
     result = await task
     assert (result.verdict, result.ended, labs.stopped) == ("pass", "complete", 1)
+
+
+@pytest.mark.parametrize(("places", "statuses"), [(4, ["suspected"]), (1, [])])
+async def test_without_a_budget_it_uses_only_idle_time(assess, suggest, places, statuses):
+    suggest(LOSS)
+    labs = ScriptedLabs(lambda *_: Happening(), places=places)
+    result = await assess(labs, simulate=True, may_run_over=True)
+    assert (result.verdict, len(labs.runs)) == ("pass", 3)
+    assert [finding.status for finding in result.findings] == statuses
+    assert any("give a --budget" in item.reason for item in result.not_tested) is not bool(statuses)

@@ -17,6 +17,7 @@ from outlast._internal.assess.report.labels import is_simulated, proof_text
 from outlast._internal.assess.report.recovery import recovery_rows
 from outlast._internal.assess.report.setbacks import setback_lines
 from outlast._internal.assess.report.summary import answer, early_end, started_at
+from outlast._internal.assess.report.suspects import list_evidence
 from outlast._internal.assess.report.wording import assignments
 from outlast._internal.base.lab_differences import described
 from outlast._internal.results.checkers.base import Verdict
@@ -83,6 +84,8 @@ def _finding_case(entry: FindingEntry, assessment: Assessment) -> Element:
         "also after": "; ".join(finding.other_failures),
         "cause": finding.cause,
     }
+    for label, texts in list_evidence(finding).items():
+        details[label.lower()] = "\n".join(texts)
     if assessment.program:
         details["advice"] = pasteable(finding.no_remedy)
     else:

@@ -39,6 +39,13 @@ def tested_failures_passed(assessment: Assessment) -> bool:
     return (assessment.selected_verdict or assessment.verdict) == "pass"
 
 
+def change_heading(remedy: TriedRemedy) -> str:
+    """Return the heading of an assessment's change. Only one that has cured its findings in a run is recommended."""
+    return (
+        "Unproved suggestion" if remedy.has_cured is False and not remedy.verified else "Recommended change"
+    )
+
+
 def proof_text(remedy: TriedRemedy) -> str:
     """Return a phrase that states how much of a remedy was verified."""
     if not remedy.verified:

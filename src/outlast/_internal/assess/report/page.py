@@ -14,8 +14,9 @@ from outlast._internal.assess.report.exceptions import acceptance_notes, listed_
 from outlast._internal.assess.report.findings import finding_entries, rerun_result
 from outlast._internal.assess.report.guesses import guess_marks, with_guesses
 from outlast._internal.assess.report.inconclusive import describe_inconclusive_runs
-from outlast._internal.assess.report.labels import verdict_label
+from outlast._internal.assess.report.labels import change_heading, verdict_label
 from outlast._internal.assess.report.setbacks import setback_lines
+from outlast._internal.assess.report.suspects import list_evidence
 from outlast._internal.assess.report.timeline import draw_timeline
 from outlast._internal.results.history.assessment import Assessment
 from outlast._internal.results.report.advice import advice_parts
@@ -62,4 +63,6 @@ def html(assessment: Assessment) -> str:
         steps_after_patch=steps_after_patch,
         draw_timeline=draw_timeline,
         rerun_result=rerun_result,
+        change_heading=change_heading,
+        list_evidence=list_evidence,
     )

@@ -23,10 +23,11 @@ from outlast._internal.assess.report.findings import (
 )
 from outlast._internal.assess.report.headline import add_headline
 from outlast._internal.assess.report.inconclusive import INCONCLUSIVE_RUNS, describe_inconclusive_runs
-from outlast._internal.assess.report.labels import is_simulated, proof_text
+from outlast._internal.assess.report.labels import change_heading, is_simulated, proof_text
 from outlast._internal.assess.report.setbacks import setback_lines
 from outlast._internal.assess.report.summary import untested_by_reason, unverified_advice
 from outlast._internal.assess.report.summary_table import add_summary_table
+from outlast._internal.assess.report.suspects import summarise_evidence
 from outlast._internal.assess.report.with_fix import change_text
 from outlast._internal.assess.report.wording import count, listed, sentence
 from outlast._internal.base.lab_differences import FAILING_ARCHIVER, described
@@ -159,6 +160,7 @@ class SummaryScreen:
             # The table has no column that shows which node did not rejoin, or its state.
             state = finding.summary if finding.kind is FindingKind.NO_REJOIN else ""
             cause = without_duty_sentences(finding.cause or state, coverage)
+            cause = " ".join(filter(None, [sentence(cause), summarise_evidence(finding)]))
             text = _cause_and_fix(entry, cause)
             if cause and first_with.setdefault(text, entry.number) != entry.number:
                 text = f"See {first_with[text]}, which has the same cause."
@@ -244,7 +246,7 @@ class SummaryScreen:
         if (remedy := self._assessment.recommendation) is None:
             return
         out = self._out
-        out.heading(f"Recommended change ({proof_text(remedy)})")
+        out.heading(f"{change_heading(remedy)} ({proof_text(remedy)})")
         style = "green" if remedy.verified else "yellow"
         out.prose(change_text(remedy), style, out.label("Settings"))
         out.prose(rerun_result(remedy), style, out.label("Result"))

@@ -19,12 +19,15 @@ def setbacks(assessment: Assessment) -> dict[str, str]:
     """Return what becomes worse with the recommended change, by the name of the failure or the duty."""
     found = {}
     failures = {failure.name: failure for failure in assessment.tested}
+    # A step in which a duty failed has ended early, so its figures say nothing about the rest of that step.
+    broken = {cell.step for cell in assessment.coverage if cell.state == "failed"}
     for after in assessment.tested_with_fix:
-        if after.name in failures:
+        if after.name in failures and (after.fails_with or after.accepted_kinds or after.name not in broken):
             found[after.name] = _failure_setback(failures[after.name], after)
     cells = {(cell.host, cell.duty): cell for cell in assessment.coverage}
     for cell in assessment.coverage_with_fix:
-        if before := cells.get((cell.host, cell.duty)):
+        before = cells.get((cell.host, cell.duty))
+        if before and (cell.state != "proved" or broken.isdisjoint((before.step, cell.step))):
             found[duty_names([cell])] = _duty_setback(before, cell)
     return {name: text for name, text in found.items() if text}
 

@@ -30,7 +30,7 @@ from outlast._internal.assess.report.findings import FindingEntry, finding_entri
 from outlast._internal.assess.report.guesses import add_guesses, guess_marks, with_guesses
 from outlast._internal.assess.report.headline import add_headline
 from outlast._internal.assess.report.inconclusive import INCONCLUSIVE_RUNS, describe_inconclusive_runs
-from outlast._internal.assess.report.labels import proof_text
+from outlast._internal.assess.report.labels import change_heading, proof_text
 from outlast._internal.assess.report.recovery import (
     footnotes,
     recovery_rows,
@@ -45,6 +45,7 @@ from outlast._internal.assess.report.summary import (
     unverified_advice,
 )
 from outlast._internal.assess.report.summary_table import add_summary_table, cell_span
+from outlast._internal.assess.report.suspects import list_evidence
 from outlast._internal.assess.report.with_fix import (
     AFTER_HEALING,
     apply_command,
@@ -229,6 +230,8 @@ def _finding(out: Lines, entry: FindingEntry, verbose: bool, *, is_programs: boo
     out.field("Also after", "; ".join(others) if is_full else "")
     if entry.fails or is_full:
         out.field("Cause", sentence(finding.cause))
+        for label, texts in list_evidence(finding).items():
+            out.field_list(label, texts)
     if verbose:
         _timeline(out, entry)
     if is_programs:
@@ -272,7 +275,7 @@ def _settings(out: Lines, label: str, remedy: TriedRemedy, proof: str) -> None:
 def _recommendation(out: Lines, assessment: Assessment, verbose: bool) -> None:
     if (remedy := assessment.recommendation) is None:
         return
-    out.heading("Recommended change")
+    out.heading(change_heading(remedy))
     _settings(out, "Settings", remedy, proof_text(remedy))
     out.field_list("Worse", setback_lines(assessment), "yellow")
     if not remedy.verified:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterable, Mapping
 
+from outlast._internal.assess.change_words import describe_settings
 from outlast._internal.base.wording import joined
 from outlast._internal.base.wording import sentence as sentence
 
@@ -38,6 +38,4 @@ def footnote_letters(notes: Iterable[str]) -> dict[str, str]:
 
 def assignments(settings: Mapping[str, object]) -> list[str]:
     """Format settings as the ``KEY=VALUE`` arguments of ``--set``."""
-    return [
-        f"{key}={value if isinstance(value, str) else json.dumps(value)}" for key, value in settings.items()
-    ]
+    return describe_settings(settings)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final
 
@@ -45,6 +45,15 @@ def patched(diffs: Mapping[str, str], base: FileSnapshot | None = None) -> FileS
             lines[first : first + len(old)] = new
         snapshot.add(file, b"".join(lines))
     return snapshot
+
+
+def list_removed_lines(diff: str) -> Iterator[tuple[int, str]]:
+    """Yield the number and the text of each line that a diff removes or replaces."""
+    for first, _count, body in _HUNK.findall(diff.encode()):
+        old = [(mark, text) for mark, text, _end in _HUNK_LINE.findall(body) if mark != b"+"]
+        for number, (mark, text) in enumerate(old, start=int(first)):
+            if mark == b"-":
+                yield number, text.decode()
 
 
 def _hidden_value(shown: list[bytes], actual: list[bytes]) -> bytes:

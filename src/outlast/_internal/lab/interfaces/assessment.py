@@ -10,6 +10,7 @@ from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.base.config.drill import DrillSpec
 from outlast._internal.results.history.assessment import FindingKind, UntestedItem
 from outlast._internal.results.history.coverage import HostDuty
+from outlast._internal.results.history.diagnosis import QuotedLogLine, ScriptLine, SuspectLine
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -82,6 +83,7 @@ class ObservedSymptom:
         outlasted_failover: Whether the outage never ended, although another node had been promoted.
         is_untestable: Whether the assessment is unable to test remedies, because it cannot change the cluster's
             settings. The system should then leave out guesses, and propose only remedies for an identified cause.
+        is_stuck: Whether the outage outlasted all that the cluster's timeouts allow. Shorter ones cannot end it.
     """
 
     kind: FindingKind
@@ -92,6 +94,51 @@ class ObservedSymptom:
     rto_s: float | None = None
     outlasted_failover: bool = False
     is_untestable: bool = False
+    is_stuck: bool = False
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Clues:
+    """What a failed run says about where its cause lies.
+
+    Attributes:
+        hosts: The hosts that took part in the failure, the likeliest first.
+        program: The program that was stuck, or "".
+        warned_lines: The file and the line of each warning of the review.
+        is_unexplained: Whether a guess at the stuck program's settings is worth a run.
+        has_waited: Whether the stuck program may have been waiting for a timer.
+    """
+
+    hosts: tuple[str, ...] = ()
+    program: str = ""
+    log_lines: tuple[QuotedLogLine, ...] = ()
+    script_lines: tuple[ScriptLine, ...] = ()
+    warned_lines: frozenset[tuple[str, int]] = frozenset()
+    is_unexplained: bool = False
+    has_waited: bool = False
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Hypothesis:
+    """A suspect line of the user's files, and the edit that tests it.
+
+    Attributes:
+        lines: The line, on each host on which the edit changes it.
+        settings: The edit as the settings of a fix, or {} if no edit may be tried.
+        action: The edit in words, such as "removing it".
+        reservation: Why the edit is left to the user even if it cures the failure, or "".
+        is_named: Whether a report names the line although no run has proved it.
+        is_quoted: Whether a log, a trace or the review points at the line itself.
+        batch: Hypotheses with the same value may be tried in one run. With "", it runs alone.
+    """
+
+    lines: tuple[SuspectLine, ...]
+    settings: Mapping[str, object] = field(default_factory=dict)
+    action: str = ""
+    reservation: str = ""
+    is_named: bool = False
+    is_quoted: bool = False
+    batch: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -20,7 +20,13 @@ from outlast._internal.base.errors import ClusterError, ConfigError, Unavailable
 from outlast._internal.base.unavailable import MayBeUnavailable
 from outlast._internal.lab.clusters.diagnosis import Diagnosis, Examination, MachineCheck
 from outlast._internal.lab.hosts.base import Lab
-from outlast._internal.lab.interfaces.assessment import FailureMode, ObservedSymptom, Remedy
+from outlast._internal.lab.interfaces.assessment import (
+    Clues,
+    FailureMode,
+    Hypothesis,
+    ObservedSymptom,
+    Remedy,
+)
 from outlast._internal.lab.interfaces.base import Cluster, Progress
 from outlast._internal.lab.interfaces.defaults import RenderedSettings
 from outlast._internal.lab.interfaces.simulation import Simulator
@@ -228,6 +234,10 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         """Return the setting changes that may fix a problem that an assessment found, smallest change first."""
         return ()
 
+    def hypotheses(self, spec: ClusterSpec, clues: Clues) -> Sequence[Hypothesis]:
+        """Return the lines of the user's files that may have caused a finding, the likeliest first."""
+        return ()
+
     def advice(self, spec: ClusterSpec, symptom: ObservedSymptom) -> str:
         """Return advice for a problem that an assessment found and that no setting can fix, or ""."""
         return ""
@@ -246,7 +256,7 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         return None
 
     def fix_precautions(self, spec: ClusterSpec, review: Sequence[ReviewItem]) -> Sequence[Remedy]:
-        """Return changes to add to any fix that an assessment proposes.
+        """Return changes to try on a finding that first appears while a fix is tested.
 
         They prevent problems that the review has reported, but that a drill would reveal only by chance.
         """

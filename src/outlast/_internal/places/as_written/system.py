@@ -34,7 +34,13 @@ from outlast._internal.lab.hosts.base import Lab
 from outlast._internal.lab.hosts.program_folders import hidden_folders
 from outlast._internal.lab.hosts.runtimes import LabPlan
 from outlast._internal.lab.interfaces import credentials
-from outlast._internal.lab.interfaces.assessment import FailureMode, ObservedSymptom, Remedy
+from outlast._internal.lab.interfaces.assessment import (
+    Clues,
+    FailureMode,
+    Hypothesis,
+    ObservedSymptom,
+    Remedy,
+)
 from outlast._internal.lab.interfaces.base import Progress
 from outlast._internal.lab.interfaces.builds import build_folders, own_program
 from outlast._internal.lab.interfaces.on_demand import on_demand
@@ -305,6 +311,12 @@ class AsWrittenSystem(System[StackCluster]):
         proved = [_correction(rule) for rule in _CORRECTION_COSTS if rule in symptom.causes]
         usable = (remedy for remedy in remedies_on_any_node(spec, symptom) if is_usable(remedy, stack))
         return (*proved, *(with_watchdog_warning(remedy, stack) for remedy in usable))
+
+    def hypotheses(self, spec: ClusterSpec, clues: Clues) -> Sequence[Hypothesis]:
+        # Imported here, because drills do not need it.
+        from outlast._internal.places.as_written.suspects.hypotheses import find_suspects
+
+        return find_suspects(spec).list_hypotheses(clues)
 
     def advice(self, spec: ClusterSpec, symptom: ObservedSymptom) -> str:
         """Return advice for a symptom.

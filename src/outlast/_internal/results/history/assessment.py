@@ -69,6 +69,7 @@ class TriedRemedy:
             another way. ``verified`` then covers the settings, but not the patch.
         result: What the runs with the change showed, or why the change was not run.
         replay: The command that runs the drill with the change.
+        has_cured: Whether the change removed its findings in real runs. None if an earlier release stored it.
     """
 
     settings: Mapping[str, object]
@@ -82,6 +83,7 @@ class TriedRemedy:
     store: str = ""
     corrects_review: bool = False
     settings_only: bool = False
+    has_cured: bool | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 from enum import IntEnum
+from typing import Final
+
+_SPAN_KEY: Final = re.compile(r"lines\.(?P<file>.+):(?P<start>\d+),(?P<count>\d+)", re.DOTALL)
 
 
 class Severity(IntEnum):
@@ -72,3 +76,34 @@ class SuspectLine:
     is_proved: bool = False
     text: str = ""
     reason: str = ""
+
+    @property
+    def place(self) -> str:
+        return f"{self.file}:{self.line}"
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class LineSpan:
+    """The ``count`` lines of a file that follow its first ``start`` lines.
+
+    Among the settings of a fix, the value of ``key`` is the text that replaces them.
+    """
+
+    file: str
+    start: int
+    count: int
+
+    @classmethod
+    def from_key(cls, key: str) -> LineSpan | None:
+        """Return None for the key of any other setting."""
+        parts = _SPAN_KEY.fullmatch(key)
+        return cls(parts["file"], int(parts["start"]), int(parts["count"])) if parts else None
+
+    @property
+    def key(self) -> str:
+        return f"lines.{self.file}:{self.start},{self.count}"
+
+    @property
+    def line(self) -> int:
+        """The number of the first line. For an empty span, that of the line before it."""
+        return self.start + 1 if self.count else max(self.start, 1)

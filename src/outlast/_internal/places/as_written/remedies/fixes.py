@@ -25,8 +25,10 @@ from outlast._internal.places.as_written.section import SETTABLE, facts_of
 from outlast._internal.places.as_written.software.upgrade import UPGRADE_KEY, upgraded_listing
 from outlast._internal.places.as_written.steps import steps_on_hosts
 from outlast._internal.places.as_written.steps.patroni import changed_keys, edit_config_options
+from outlast._internal.places.as_written.suspects.edits import apply_edits
 from outlast._internal.postgres.editing.diff import unified_diff
 from outlast._internal.results.history.assessment import ConfigChange
+from outlast._internal.results.history.diagnosis import LineSpan
 from outlast._internal.results.history.review import REVIEW_KEY
 
 
@@ -54,6 +56,8 @@ def _file_changes(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[Co
     A key that starts with `REVIEW_KEY` asks for the corrections that the review suggests. Those are made first, and
     the other settings are applied to the corrected files.
     """
+    if any(map(LineSpan.from_key, settings)):
+        return _with_line_edits(spec, settings)
     if of_units := {
         key: value for key, value in settings.items() if key.partition(".")[0] in RESTART_SECTIONS
     }:
@@ -81,6 +85,32 @@ def _file_changes(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[Co
         unique[0] = replace(unique[0], steps=(*_dynamic_steps(spec, corrected), *unique[0].steps))
         unique[-1] = replace(unique[-1], steps=(*unique[-1].steps, *steps))
     return tuple(unique)
+
+
+def _with_line_edits(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:
+    """Return a fix's other changes together with its edits of single lines, or () if either cannot be made."""
+    edits: dict[str, dict[LineSpan, str]] = {}
+    others = {}
+    for key, value in settings.items():
+        if span := LineSpan.from_key(key):
+            edits.setdefault(span.file, {})[span] = str(value)
+        else:
+            others[key] = value
+    changes = list(_file_changes(spec, others)) if others else []
+    if others and not changes:
+        return ()
+    snapshot = patched(_by_path(changes))
+    for file, spans in edits.items():
+        replaced = [change for change in changes if Path(change.file).absolute() == Path(file).absolute()]
+        steps = tuple(step for change in replaced for step in change.steps)
+        try:
+            written = Path(file).read_bytes()
+            text = apply_edits(written.decode(), (snapshot.content(file) or written).decode(), spans)
+            edited = _change(file, text.encode(), steps)
+        except (NotEditableError, OSError, UnicodeDecodeError):
+            return ()
+        changes = [*(change for change in changes if change not in replaced), edited]
+    return tuple(changes)
 
 
 def _with_drop_ins(
@@ -158,7 +188,19 @@ def with_fix(spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec:
         raise UnavailableError(
             "Outlast cannot make this change in your files; make it yourself, or add --translate"
         )
-    return _with_diffs(spec, changes)
+    fixed = _with_diffs(spec, changes)
+    if any(map(LineSpan.from_key, settings)) and _list_parts(spec) - _list_parts(fixed):
+        raise UnavailableError("it would remove or move a part of the cluster")
+    return fixed
+
+
+def _list_parts(spec: ClusterSpec) -> set[tuple[str, ...]]:
+    """Return what no edit of a line may take away, however the files express it."""
+    parts: set[tuple[str, ...]] = {("member", member.name) for member in (*spec.nodes, *spec.dcs)}
+    for name, host in facts_of(spec)["hosts"].items():
+        parts.add((name, host["member"], host["data"]))
+        parts.update((name, program) for program in host["units"])
+    return parts
 
 
 def _with_diffs(spec: ClusterSpec, changes: Sequence[ConfigChange]) -> ClusterSpec:

@@ -1,0 +1,1 @@
+"""Repair by experiment: each suspect is a hypothesis, and a lab decides."""

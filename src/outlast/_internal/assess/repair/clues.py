@@ -1,0 +1,42 @@
+"""Gathers what a finding's first run says about its cause, and asks the system for hypotheses."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+
+from outlast._internal.assess.cases import Confirmed
+from outlast._internal.assess.evidence import explain
+from outlast._internal.assess.outcome import DATA_KINDS, RunOutcome
+from outlast._internal.lab.interfaces.assessment import Clues
+from outlast._internal.results.history.assessment import FindingKind
+
+
+def gather_clues(finding: Confirmed, passing: Sequence[RunOutcome]) -> Clues:
+    """Return the clues of the first run that showed a finding, so that a repeat does not change the search."""
+    run = finding.case.first.showing(finding.kind)[0]
+    occurrence = explain(run.found[finding.kind], passing)
+    experiment = finding.case.experiment
+    hosts = [occurrence.stuck_host]
+    for duty in run.duties:
+        if duty.state == "failed":
+            hosts += [duty.host, *duty.label.split()]
+    hosts += [experiment.failure.host, *(line.host for line in occurrence.log_lines[:1])]
+    members = {member.name for member in experiment.spec.members()}
+    warned = set()
+    for item in finding.case.review:
+        if item.line and item.severity != "note" and not item.is_trade_off:
+            warned.add((str(Path(item.file).absolute()), item.line))
+    is_about_data = finding.kind in DATA_KINDS
+    is_broken = finding.symptom.is_stuck or finding.kind in (FindingKind.NO_REJOIN, FindingKind.FEATURE_LOST)
+    return Clues(
+        hosts=tuple(host for host in dict.fromkeys(hosts) if host in members),
+        program=occurrence.stuck_program,
+        log_lines=occurrence.log_lines,
+        script_lines=occurrence.script_lines,
+        warned_lines=frozenset(warned) if run.has_failed_duty else frozenset(),
+        is_unexplained=not is_about_data
+        and not occurrence.script_lines
+        and (is_broken or not occurrence.rules),
+        has_waited=not is_about_data and "stuck-hop" not in occurrence.rules,
+    )

@@ -1,0 +1,63 @@
+"""Chooses the lines that a report names as a finding's cause, or as its suspects."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from pathlib import Path
+
+from outlast._internal.assess.cases import Confirmed
+from outlast._internal.assess.fix import FixProposal
+from outlast._internal.assess.settling import differences_to_check
+from outlast._internal.base.wording import sentence
+from outlast._internal.deployment.stack.patches import list_removed_lines, relative_name
+from outlast._internal.results.history.assessment import ConfigChange
+from outlast._internal.results.history.diagnosis import SuspectLine
+from outlast._internal.results.history.review import REVIEW_KEY, ReviewItem
+
+
+def name_suspects(finding: Confirmed, proposal: FixProposal) -> tuple[SuspectLine, ...]:
+    """Return the suspects, the best first. Once a change has cured the finding, only its own lines are named."""
+    experiment = finding.case.experiment
+    if finding.is_accepted or finding.intended_wait or experiment.program:
+        return ()
+    if proposal.lines.cure_of(finding):
+        return tuple(proposal.lines.list_suspects(finding))
+    settings = proposal.offered.change.settings
+    if settings and finding.is_cured_by(settings):
+        corrected = [
+            item for item in finding.predictions if _correction_key(item) in settings and item.has_patch
+        ]
+        return tuple(_name_item(item, finding, is_proved=True) for item in corrected)
+    items = finding.predictions
+    if not experiment.place.has_labs and (finding.worst.has_failed_duty or experiment.failure.repeats):
+        items += differences_to_check(finding.case.review, finding.worst, experiment)
+    predicted = [_name_item(item, finding) for item in items]
+    places = {suspect.place for suspect in predicted}
+    return (*predicted, *(line for line in proposal.lines.list_suspects(finding) if line.place not in places))
+
+
+def _correction_key(item: ReviewItem) -> str:
+    return REVIEW_KEY if item.severity == "error" else f"{REVIEW_KEY}.{item.rule}"
+
+
+def _name_item(item: ReviewItem, finding: Confirmed, *, is_proved: bool = False) -> SuspectLine:
+    host = _find_host(item.file, [member.name for member in finding.case.experiment.spec.members()])
+    return SuspectLine(
+        host, relative_name(item.file), item.line or 1, is_proved, reason=sentence(item.summary)
+    )
+
+
+def name_changed_lines(changes: Sequence[ConfigChange], hosts: Collection[str]) -> tuple[SuspectLine, ...]:
+    """Return the lines that a known remedy replaced when it cured a finding."""
+    suspects = []
+    for change in changes:
+        for number, text in list_removed_lines(change.diff):
+            suspects.append(
+                SuspectLine(_find_host(change.file, hosts), change.file, number, True, text.strip())
+            )
+    return tuple(suspects)
+
+
+def _find_host(file: str, hosts: Collection[str]) -> str:
+    """Return the host in whose directory a file lies, or ""."""
+    return next((part for part in Path(file).parts[:-1] if part in hosts), "")

@@ -1,0 +1,167 @@
+"""Decides which edits may be tried, and which of them are left to the user even if they cure a failure.
+
+A lab cannot show the harm of these edits, because it has no data to lose and nobody to keep out.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import Final
+
+from outlast._internal.deployment.hosts import FIRST_BOOT
+from outlast._internal.places.as_written.suspects.edits import CandidateEdit, EditSource, LineEdit
+from outlast._internal.places.as_written.suspects.files import FileLine
+from outlast._internal.places.as_written.suspects.shared_lines import list_inner_settings
+
+# The patterns match a setting's path in lower case, such as "postgresql/callbacks/on_start".
+_DATA_OR_IDENTITY: Final = re.compile(
+    r"(?<!backend_)data[_-]?dir|pgdata|wal[_-]?dir|tablespace|node_?(id|name)$|(^|/|etcd_|patroni_)(name|scope|namespace)$"
+    r"|(^|/)(router_id|myid|role|group|formation|hostname|backup_directory)$"
+)
+_MAY_BE_IDENTITY: Final = re.compile(r"(name|_id|priority|/state)$")
+_SAFEGUARD: Final = re.compile(
+    r"synchronous|sync_standbys|fsync|full_page_writes|wal_log_hints|wal_level|checksums|watchdog|check_timeline|failsafe"
+    r"|quorum|consensus$|fenc|stonith|child_nodes|standby_disconnect|detach_false|on-marked-down|escalation"
+)
+_HAZARD: Final = re.compile(
+    r"remove_data_directory|always_promote|half_votes|allow_multiple|nofailover|nosync|noloadbalance|unsafe|zero_damaged"
+)
+_LOSS_LIMIT: Final = re.compile(
+    r"maximum_lag|promote_wal_log_threshold|safety_margin|wal_sync_method|(partition|demote)_timeout"
+)
+_FEATURE: Final = re.compile(
+    r"(command|cmd|script|archive_mode|archive_library|check_period|slot_name|preload_libraries)$|callbacks|pre_promote"
+    r"|before_stop|post_(bootstrap|init)|notify|track_|httpchk|pgsql-check|(^|/)(check|bind|server|enable|listen|frontend|failover)$|slots"
+    r"|hostname\d+$|^databases/[^/]+$|virtual_ipaddress|delegate_ip|(use|default)_backend$"
+    r"|replica_method"
+)
+_WORKS_BY_DEFAULT: Final = re.compile(r"max_replication_slots|service_promote_command")
+_UNIT_HOOK: Final = re.compile(r"(^|/)exec\w+$")
+_HARMLESS_PREPARATION: Final = re.compile(r"\S*\b(mkdir|chown|chmod|touch|sleep|install|ln|cp|rm) [^;&|]*")
+_SCRIPT_SAFEGUARD: Final = re.compile(
+    r"(?i)fenc|stonith|ipmi|watchdog|softdog|poweroff|\bsync\b|synchronous|test ! -[ef]|\bcmp\b"
+    r"|\bssh\b.*\b(stop|kill|del)\b"
+)
+_ERASURE: Final = re.compile(r"\brm\s+-\w*[rR]|pg_resetwal|\bmkfs|--delete")
+_ACCESS: Final = re.compile(
+    r"hba|ident|ssl|tls|auth|verif|cert|cafile|crl|cipher|allowlist|insecure|security|channel_binding|gss|sudoers|ssh/|acl\b"
+    r"|-request|listen(_addr\w*|_\w+_urls)?$|bind$|permissions|users?$|protect|private|privileges|capabilit|restrict"
+    r"|paths$|ipaddress(allow|deny)|chroot|password_encryption"
+)
+_ACCESS_VALUE: Final = re.compile(
+    r"(?i)ssl|\btls|https|verify|insecure|HostKey|iptables|\bnft\b|\bchmod\b| -k\b"
+)
+_ONLY_ONCE: Final = re.compile(r"^bootstrap/(?!dcs)")
+_OFF: Final = re.compile(r"(?i)|off|false|no|none|0|local|manual|minimal|:|(/usr)?/bin/true|exit 0")
+_LEVELS: Final = {"automatic": 1, "remote_write": 1, "replica": 1, "remote_apply": 3}
+
+
+def changed_settings(edit: LineEdit) -> dict[str, tuple[str | None, str | None]]:
+    """Return the old and the new value of each setting that an edit changes, by path. None stands for "not set"."""
+    old = _read_settings(edit.old)
+    new = _read_settings(edit.new)
+    return {path: (old.get(path), new.get(path)) for path in old | new if old.get(path) != new.get(path)}
+
+
+def is_off(value: str | None) -> bool:
+    return value is not None and bool(_OFF.fullmatch(value))
+
+
+def refusal_reason(candidate: CandidateEdit) -> str | None:
+    """Return why an edit must not be tried, or None."""
+    edit = candidate.edits[0]
+    is_agreed = len(candidate.peers) > 1 or candidate.source is EditSource.SIBLINGS
+    if edit.has_secret:
+        return "it may hold a secret"
+    old_text = "".join(line.raw for line in edit.old)
+    is_command = edit.file.is_script or "/" in old_text
+    if is_command and len(_SCRIPT_SAFEGUARD.findall(old_text)) > len(
+        _SCRIPT_SAFEGUARD.findall(edit.new_text)
+    ):
+        return "a change could weaken durability or fencing"
+    if _ERASURE.search(edit.new_text):
+        return "a change could erase data"
+    if edit.file.is_script:
+        return None
+    for path, (old, new) in changed_settings(edit).items():
+        if _DATA_OR_IDENTITY.search(path) or (
+            _MAY_BE_IDENTITY.search(path) and not is_agreed and not is_off(old)
+        ):
+            return "it gives the host's identity or the place of its data"
+        if _weakens(path, old, new):
+            return "a change could weaken durability or fencing"
+        if _removes_feature(path, old, new, candidate.source):
+            return "removing it would be no cure"
+    return None
+
+
+def reservation(edit: LineEdit) -> str | None:
+    """Return why the user must decide on an edit that cures a failure, or None if it may go into the patch."""
+    file = edit.file
+    paths = [] if file.is_script else list(changed_settings(edit))
+    if any(_ACCESS.search(path) for path in (file.path, *paths)) or _ACCESS_VALUE.search(
+        " ".join(["", *changed_words(edit)])
+    ):
+        return "that changes authentication, TLS or an access rule"
+    if file.path == FIRST_BOOT or file.path.endswith(".preset") or any(map(_ONLY_ONCE.search, paths)):
+        return (
+            "this line takes effect only when a host is set up, so running hosts need the same change by hand"
+        )
+    if file.is_script and not edit.new:
+        return "that removes a step of your script, which may be there for a reason"
+    return None
+
+
+def changed_words(edit: LineEdit) -> set[str]:
+    """Return the words that only the old or only the new lines have."""
+    old = {word for line in edit.old for word in line.text.split()}
+    new = {word for line in edit.new for word in line.text.split()}
+    return old ^ new
+
+
+def _read_settings(lines: Sequence[FileLine]) -> dict[str, str]:
+    settings = {}
+    for line in lines:
+        parents = [parent.partition(" ")[0] for parent in line.parents]
+        name = line.value.partition(" ")[0] if line.name == "option" else line.name
+        path = "/".join([*parents, name]).lower()
+        is_flag = line.text.rstrip(":") == line.name
+        settings[path] = "on" if is_flag else line.value
+        for option in list_inner_settings(line):
+            inner, *value = re.split(r"[=:\s]+", option.strip(" ,"), maxsplit=1)
+            settings[f"{path}/{inner.lower()}"] = value[0].strip("'\"") if value else "on"
+    return settings
+
+
+def _weakens(path: str, old: str | None, new: str | None) -> bool:
+    if _HAZARD.search(path):
+        return new is not None and not is_off(new)
+    if _LOSS_LIMIT.search(path):
+        return True
+    if not _SAFEGUARD.search(path):
+        return False
+    if old is None:
+        return new is not None and _strength(new) < _strength("on")
+    if new is None:
+        return not is_off(old)
+    return _strength(new) < _strength(old)
+
+
+def _strength(value: str) -> int:
+    """Order the values of a safeguard. A count, as in ``ANY 2 (…)``, is stronger the higher it is."""
+    if is_off(value):
+        return 0
+    if count := re.match(r"(?i)(?:any|first)?\s*(\d+)\b", value):
+        return 1 + int(count[1])
+    return _LEVELS.get(value.lower(), 2)
+
+
+def _removes_feature(path: str, old: str | None, new: str | None, source: EditSource) -> bool:
+    does_nothing = new == "true" and path.endswith(("command", "script"))
+    if is_off(old) or not (new is None or is_off(new) or does_nothing):
+        return False
+    if _UNIT_HOOK.search(path):
+        is_own_step = path.endswith("execstart") or _HARMLESS_PREPARATION.fullmatch(old or "")
+        return not (is_own_step and source is EditSource.PEERS)
+    return bool(_FEATURE.search(path)) and not _WORKS_BY_DEFAULT.search(path)

@@ -1,0 +1,171 @@
+"""Turns the candidate edits into the hypotheses for one finding, the likeliest first."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.wording import joined
+from outlast._internal.deployment.hosts import FIRST_BOOT, Stack
+from outlast._internal.deployment.stack.patches import relative_name
+from outlast._internal.lab.interfaces.assessment import Clues, Hypothesis
+from outlast._internal.places.as_written.reading.reader import stack_of
+from outlast._internal.places.as_written.section import facts_of
+from outlast._internal.places.as_written.suspects.edits import CandidateEdit, EditSource, LineEdit
+from outlast._internal.places.as_written.suspects.files import FileLine, LinedFile, read_lined_files
+from outlast._internal.places.as_written.suspects.guards import (
+    changed_settings,
+    is_off,
+    refusal_reason,
+    reservation,
+)
+from outlast._internal.places.as_written.suspects.names import HostNames
+from outlast._internal.places.as_written.suspects.peers import compare_with_peers
+from outlast._internal.places.as_written.suspects.ranking import TELLING, TRACED, EvidenceScale
+from outlast._internal.places.as_written.suspects.shared_lines import list_shared_edits
+from outlast._internal.results.history.diagnosis import SuspectLine
+
+_WITHOUT_USEFUL_DEFAULT: Final = re.compile(
+    r"(host|hostssl|local|addr|address|addresses|url|port|dir|directory|directories|file|name|user|conninfo|monitor|cluster"
+    r"|interface|_id|include|socket|_type|_hba)s?\d*$|(^|/)(mode|type|state|daemon|log|description|wantedby|after|wants"
+    r"|restart|killmode|nodekind|auth_method|hba_level|hot_standby|use_\w+|backend_clustering_mode)$"
+    r"|^(bootstrap/initdb|global|global_defs)(/|$)"
+)
+"""Matches the settings that a cluster needs. Removing one on a guess would only hide whether the other guesses help."""
+_TIMER: Final = re.compile(
+    r"timeout|interval|inter$|_int$|ttl|delay|wait|retr(y|ies)|period|attempts|time$|sec$|fall$|rise$"
+)
+_LONG_TIME: Final = re.compile(r"\b(?:[3-9]\d|\d{3,})(?!\d|ms)|\d{5}ms|\d ?(?:m|min|h|d)\b|infinity")
+
+
+_known: dict[tuple[str, ...], FileSuspects] = {}
+
+
+def find_suspects(spec: ClusterSpec) -> FileSuspects:
+    """Read and compare a cluster's files, once."""
+    facts = facts_of(spec)
+    key = (facts["digest"], *facts["files"])
+    if key not in _known:
+        _known[key] = FileSuspects(stack_of(spec))
+    return _known[key]
+
+
+class FileSuspects:
+    """The user's files, with every edit that could be tried on them."""
+
+    def __init__(self, stack: Stack) -> None:
+        self._files = read_lined_files(stack)
+        self._names = HostNames(stack)
+        # The first primary is set up differently from its standbys by design.
+        compared = [file for file in self._files if file.path != FIRST_BOOT]
+        candidates = [*compare_with_peers(compared, self._names), *list_shared_edits(compared, self._names)]
+        distinct: dict[str, CandidateEdit] = {}
+        for candidate in sorted(candidates, key=lambda candidate: candidate.source.value):
+            distinct.setdefault(str(candidate.settings), candidate)
+        self._candidates = list(distinct.values())
+
+    def list_hypotheses(self, clues: Clues) -> list[Hypothesis]:
+        scale = EvidenceScale(clues, self._files, self._names)
+        weighed = [(TRACED, hypothesis) for hypothesis in self._list_traced(clues)]
+        for candidate in self._candidates:
+            if hypothesis := _form_hypothesis(candidate, scale, clues):
+                weighed.append((scale.weigh(candidate), hypothesis))
+        return [hypothesis for _, hypothesis in sorted(weighed, key=lambda pair: -pair[0])]
+
+    def _list_traced(self, clues: Clues) -> Iterator[Hypothesis]:
+        for traced in clues.script_lines:
+            for file in self._files:
+                if file.path == traced.path and file.host in ("", traced.host):
+                    lines = [line for line in file.lines if line.index + 1 == traced.line]
+                    suspect = _name_line(file, traced.line, lines, traced.sentence)
+                    yield Hypothesis(lines=(suspect,), is_named=True, is_quoted=True)
+
+
+def _form_hypothesis(candidate: CandidateEdit, scale: EvidenceScale, clues: Clues) -> Hypothesis | None:
+    """Return None for an edit that is worth neither a run nor a mention."""
+    first = candidate.edits[0]
+    is_quoted = scale.weigh_evidence(candidate) >= TELLING
+    is_odd = candidate.source in (EditSource.PEERS, EditSource.SIBLINGS)
+    refusal = refusal_reason(candidate)
+    if not is_odd and not is_quoted:
+        is_guess = (
+            clues.is_unexplained and scale.is_of_stuck_program(first.file) and _is_worth_a_guess(candidate)
+        )
+        if refusal or not is_guess:
+            return None
+    if not is_odd and _is_timer(first) and not (clues.has_waited or is_quoted):
+        return None
+    reason = _give_reason(candidate, is_quoted=is_quoted)
+    if refusal:
+        reason += f" No edit was tried, because {refusal}."
+    edits = sorted(candidate.edits, key=lambda edit: edit.file.host not in clues.hosts[:1])
+    is_near = first.file.host in clues.hosts or scale.is_of_stuck_program(first.file)
+    return Hypothesis(
+        lines=tuple(_name_edited_line(edit, reason) for edit in edits),
+        settings={} if refusal else candidate.settings,
+        action="" if refusal else _describe_action(edits[0]),
+        reservation=reservation(first) or "",
+        is_named=is_quoted or (is_odd and is_near),
+        is_quoted=is_quoted,
+        batch=_choose_batch(candidate, is_odd=is_odd, is_quoted=is_quoted),
+    )
+
+
+def _is_timer(edit: LineEdit) -> bool:
+    return any(map(_TIMER.search, changed_settings(edit)))
+
+
+def _is_worth_a_guess(candidate: CandidateEdit) -> bool:
+    """Return whether to try a default although nothing points at its line. A timer must be long enough to matter."""
+    if candidate.source is not EditSource.DEFAULT:
+        return False
+    for path, (old, new) in changed_settings(candidate.edits[0]).items():
+        if old is None or new is not None or is_off(old):
+            continue
+        if _WITHOUT_USEFUL_DEFAULT.search(path) or (_TIMER.search(path) and not _LONG_TIME.search(old)):
+            return False
+    return True
+
+
+def _choose_batch(candidate: CandidateEdit, *, is_odd: bool, is_quoted: bool) -> str:
+    if is_odd:
+        return candidate.source.name
+    return "" if is_quoted else candidate.edits[0].file.path
+
+
+def _give_reason(candidate: CandidateEdit, *, is_quoted: bool) -> str:
+    edit = candidate.edits[0]
+    if candidate.source is EditSource.SIBLINGS:
+        return "It differs from the lines for the other nodes."
+    if candidate.source is EditSource.DEFAULT:
+        return "The logs or the review point to this setting." if is_quoted else "It overrides a default."
+    peers = joined(candidate.peers)
+    if not edit.new:
+        return f"This line is absent on {peers}."
+    theirs = "another line" if edit.has_secret else _quote(edit.new)
+    if not edit.old:
+        return f"On {peers}, {theirs} follows here."
+    return f"The version of {peers} is {theirs}."
+
+
+def _describe_action(edit: LineEdit) -> str:
+    if not edit.new:
+        return "removing it"
+    return f"changing it to {_quote(edit.new)}" if edit.old else f"adding {_quote(edit.new)}"
+
+
+def _quote(lines: Sequence[FileLine]) -> str:
+    return f"`{' '.join(line.text for line in lines)}`"
+
+
+def _name_edited_line(edit: LineEdit, reason: str) -> SuspectLine:
+    settings = [line for line in edit.old if not line.text.endswith(":")] or edit.old
+    number = settings[0].index + 1 if settings else edit.span.line
+    return _name_line(edit.file, number, settings, reason)
+
+
+def _name_line(file: LinedFile, number: int, lines: Sequence[FileLine], reason: str) -> SuspectLine:
+    text = lines[0].text if lines and not lines[0].is_secret else ""
+    return SuspectLine(file.host, relative_name(file.origin), number, text=text, reason=reason)

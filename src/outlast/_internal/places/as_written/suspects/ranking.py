@@ -1,0 +1,110 @@
+"""Weighs each candidate edit by the evidence of a failed run. The weights only decide what a lab tries first."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Sequence
+from typing import Final
+
+from outlast._internal.lab.interfaces.assessment import Clues
+from outlast._internal.places.as_written.suspects.edits import CandidateEdit, EditSource, LineEdit
+from outlast._internal.places.as_written.suspects.files import LinedFile
+from outlast._internal.places.as_written.suspects.guards import changed_settings, changed_words
+from outlast._internal.places.as_written.suspects.names import HostNames
+
+_BY_SOURCE: Final = {
+    EditSource.PEERS: 4,
+    EditSource.SIBLINGS: 4,
+    EditSource.ONE_PEER: -1,
+    EditSource.DEFAULT: 0,
+}
+TRACED: Final = 10.0
+"""The weight of a script's line that was seen to fail."""
+_QUOTED: Final = 4.0
+_WARNED: Final = 3.0
+TELLING: Final = 2.0
+"""The weight of direct evidence from which a line is named, although no host differs in it."""
+_RANK_DECAY: Final = 0.8
+_COMMON_LINES: Final = 3
+"""A word that more lines of the files have says nothing about any of them."""
+_LITERAL: Final = re.compile(r"[\w./-]*[\d_/][\w./-]*")
+_LITERAL_CHARS_MIN: Final = 4
+_LOGS_OF_SUSPECT_PROGRAMS: Final = 3
+
+
+class EvidenceScale:
+    """Compares the lines of the user's files with the clues of one finding."""
+
+    def __init__(self, clues: Clues, files: Sequence[LinedFile], names: HostNames) -> None:
+        self._clues = clues
+        self._names = names
+        self._messages = [names.mask(line.text) for line in clues.log_lines]
+        self._logging = {line.program for line in clues.log_lines[:_LOGS_OF_SUSPECT_PROGRAMS]}
+        self._frequency = Counter[str]()
+        for text in {names.mask(line.text) for file in files for line in file.lines}:
+            self._frequency.update(_find_words(text) | _find_literals(text))
+
+    def weigh(self, candidate: CandidateEdit) -> float:
+        nearness = max(map(self._weigh_place, candidate.edits))
+        return _BY_SOURCE[candidate.source] + nearness + self.weigh_evidence(candidate)
+
+    def weigh_evidence(self, candidate: CandidateEdit) -> float:
+        """Weigh what points at the line itself: a trace, the review, or the words of a log."""
+        pointers = max(map(self._weigh_pointers, candidate.edits))
+        return pointers + self._weigh_mentions(candidate.edits[0])
+
+    def is_of_stuck_program(self, file: LinedFile) -> bool:
+        return self._clues.program in file.programs or not self._logging.isdisjoint(file.programs)
+
+    def _weigh_place(self, edit: LineEdit) -> float:
+        hosts = self._clues.hosts
+        named = {host for line in (*edit.old, *edit.new) for host in self._names.find_hosts(line.text)}
+        return (
+            (edit.file.host in ("", *hosts))
+            + (edit.file.host in ("", *hosts[:1]))
+            + 0.5 * (named == set(hosts[:1]))
+            + (self._clues.program in edit.file.programs)
+            + self.is_of_stuck_program(edit.file)
+        )
+
+    def _weigh_pointers(self, edit: LineEdit) -> float:
+        numbers = {line.index + 1 for line in edit.old}
+        for traced in self._clues.script_lines:
+            if traced.path == edit.file.path and edit.file.host in ("", traced.host):
+                return TRACED if traced.line in numbers else TRACED / 2
+        is_warned = any((edit.file.origin, number) in self._clues.warned_lines for number in numbers)
+        return _WARNED if is_warned else 0
+
+    def _weigh_mentions(self, edit: LineEdit) -> float:
+        if edit.has_secret:
+            changed = "password authentication"
+        else:
+            names = [path.rpartition("/")[2] for path in changed_settings(edit)]
+            changed = self._names.mask(" ".join([*names[-1:], *changed_words(edit)]))
+        literals = self._keep_rare(_find_literals(changed))
+        words = self._keep_rare(_find_words(changed))
+        weights = [0.0]
+        for rank, message in enumerate(self._messages):
+            if literals & _find_literals(message):
+                weight = _QUOTED
+            else:
+                weight = min(len(words & _find_words(message)), _QUOTED - 1)
+            weights.append(weight * _RANK_DECAY**rank)
+        return max(weights)
+
+    def _keep_rare(self, terms: set[str]) -> set[str]:
+        return {term for term in terms if self._frequency[term] <= _COMMON_LINES}
+
+
+def _find_words(text: str) -> set[str]:
+    """Return the stems of a text's words, so that "connections" meets "connection"."""
+    words = {word.lower()[:6] for word in re.findall(r"[A-Z]?[a-z]{3,}|[A-Z]{3,}", text)}
+    return words - {"the", "for", "not", "and", "log", "error", "true", "false", "from", "with"}
+
+
+def _find_literals(text: str) -> set[str]:
+    """Return the paths, numbers and names of settings, which a message quotes exactly."""
+    literals = {literal.strip(".").lower() for literal in _LITERAL.findall(text)}
+    directories = {literal.rpartition("/")[0] for literal in literals}
+    return {literal for literal in literals | directories if len(literal) >= _LITERAL_CHARS_MIN}

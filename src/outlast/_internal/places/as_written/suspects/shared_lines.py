@@ -1,0 +1,84 @@
+"""Edits for a mistake that every host may have: a setting's default, or what the file says about the other nodes."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Hashable, Iterator, Sequence
+from typing import Final
+
+from outlast._internal.deployment.formats.haproxy.sections import options_in
+from outlast._internal.places.as_written.suspects.edits import CandidateEdit, EditSource, LineEdit
+from outlast._internal.places.as_written.suspects.files import FileLine, LinedFile, is_nested
+from outlast._internal.places.as_written.suspects.names import HostNames
+
+_INNER_SETTING: Final = re.compile(
+    r"(?<=[\w'\"]) [\w.]+=(?:'[^']*'|[^\s'\"]+)"  # as in a connection string
+    r"| --[\w-]+(?:=[^\s'\"]+|(?= -|['\"]|\s*$))"  # as in a command
+    r"|(?<=\{) ?[\w.]+: [^,{}\[]+(?:, )?|, [\w.]+: [^,{}\[]+(?=[,}])"  # as in YAML's braces
+)
+
+
+def list_shared_edits(files: Sequence[LinedFile], names: HostNames) -> Iterator[CandidateEdit]:
+    """Yield each edit once, for all the lines and hosts that it applies to."""
+    alike: dict[tuple[EditSource, Hashable], list[LineEdit]] = {}
+    for file in files:
+        if file.is_script:
+            continue
+        path = names.mask(file.path)
+        for edit in _compare_siblings(file, names):
+            alike.setdefault((EditSource.SIBLINGS, (path, edit.old[0].text)), []).append(edit)
+        for removed, edit in _list_removals(file):
+            key = (path, edit.old[0].parents, edit.old[0].name, names.mask(removed))
+            alike.setdefault((EditSource.DEFAULT, key), []).append(edit)
+    for (source, _key), edits in alike.items():
+        yield CandidateEdit(edits, source)
+
+
+def list_inner_settings(line: FileLine) -> list[str]:
+    """Return the options within a line, as they are written there."""
+    options = _INNER_SETTING.findall(line.text)
+    for _index, name, value in options_in(line.text.split()):
+        options.append(f" {name} {value}".rstrip())
+    return options
+
+
+def _list_removals(file: LinedFile) -> Iterator[tuple[str, LineEdit]]:
+    """Yield the text of each setting, and the edit that removes it."""
+    for position, line in enumerate(file.lines):
+        following = file.lines[position + 1 : position + 2]
+        if not line.name or any(is_nested(other, line) for other in following):
+            continue
+        old = [line]
+        parent = file.lines[position - 1]
+        is_first_child = position > 0 and parent.text.endswith(":") and is_nested(line, parent)
+        if is_first_child and not any(is_nested(other, parent) for other in following):
+            old.insert(0, parent)  # YAML would read the emptied section as null
+        yield line.text, LineEdit(file, old[0].index, old, ())
+        for option in list_inner_settings(line):
+            written = r"[ \t]+".join(map(re.escape, option.split(" ")))
+            shortened = re.sub(rf"{written}(?:(?<= )|(?![\w-]))", "", line.raw, count=1)
+            yield option, LineEdit(file, line.index, [line], [line.rewritten(shortened)])
+
+
+def _compare_siblings(file: LinedFile, names: HostNames) -> Iterator[LineEdit]:
+    """Among lines such as ``server db1 …`` or ``backend_port0 = …``, make the odd one like the others."""
+    families: dict[Hashable, list[FileLine]] = {}
+    for line in file.lines:
+        stem = line.name.rstrip("0123456789")
+        if stem != line.name or names.find_hosts(line.value):
+            families.setdefault((line.parents, stem), []).append(line)
+    for lines in families.values():
+        forms = [(names.mask(line.value), len(set(names.find_hosts(line.value)))) for line in lines]
+        usual, count = Counter(forms).most_common(1)[0]
+        if count < 2 or count != len(lines) - 1:
+            continue
+        model = lines[forms.index(usual)]
+        odd = next(line for line, form in zip(lines, forms, strict=True) if form != usual)
+        raw = model.raw.replace(model.name, odd.name, 1)
+        model_hosts = names.find_hosts(model.value)
+        odd_hosts = names.find_hosts(odd.value)
+        if model_hosts and odd_hosts:
+            raw = names.exchange(raw, model_hosts[0], odd_hosts[0])
+        if odd_hosts or not model_hosts:
+            yield LineEdit(file, odd.index, [odd], [model.rewritten(raw)])

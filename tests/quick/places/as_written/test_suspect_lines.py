@@ -1,0 +1,162 @@
+"""Which lines of the user's files become suspects, and which edits of them may be tried or proposed."""
+
+import shutil
+
+import pytest
+from checkout import CHECKOUT
+from many_entries import edit, spec_of
+
+from outlast._internal.deployment.formats.errors import NotEditableError
+from outlast._internal.deployment.stack.patches import patched
+from outlast._internal.lab.interfaces.assessment import Clues
+from outlast._internal.places.as_written.reading.reader import read_stack
+from outlast._internal.places.as_written.remedies.fixes import changes_of
+from outlast._internal.places.as_written.suspects.edits import apply_edits
+from outlast._internal.places.as_written.suspects.hypotheses import FileSuspects
+from outlast._internal.results.history.diagnosis import LineSpan, QuotedLogLine, ScriptLine
+
+CLUSTERS = CHECKOUT / "benchmarks/detection_corpus/clusters"
+PATRONI = "db2/**/patroni.yml"
+HAPROXY = "db2/**/haproxy.cfg"
+POOLER = "db2/**/pgbouncer.ini"
+SERVER = "db2/**/postgresql.conf"
+PARAMETER = "    unix_socket_directories"
+
+
+@pytest.fixture
+def plant(tmp_path):
+    def planted(cluster, *edits):
+        directory = shutil.copytree(CLUSTERS / cluster, tmp_path / "prod")
+        for change in edits:
+            edit(directory, *change)
+        return directory
+
+    return planted
+
+
+def hypotheses(directory, logged="", **clues):
+    lines = (QuotedLogLine("db2", clues.get("program", ""), 20, logged),) if logged else ()
+    return FileSuspects(read_stack([str(directory)])).list_hypotheses(
+        Clues(hosts=("db2",), log_lines=lines, **clues)
+    )
+
+
+def assert_restores(hypothesis, directory, cluster):
+    edits = {LineSpan.from_key(key): text for key, text in hypothesis.settings.items()}
+    for file in (path for path in directory.rglob("*") if path.is_file()):
+        own = {span: text for span, text in edits.items() if span.file == str(file)}
+        sound = CLUSTERS / cluster / file.relative_to(directory)
+        assert apply_edits(file.read_text(), file.read_text(), own) == sound.read_text()
+
+
+@pytest.mark.parametrize("cluster", ["patroni", "repmgr", "pgpool", "pg_auto_failover"])
+def test_a_sound_cluster_has_no_odd_line(cluster):
+    assert hypotheses(CLUSTERS / cluster) == []
+
+
+@pytest.mark.parametrize(
+    ("cluster", "mistake"),
+    [
+        ("patroni", (HAPROXY, "db3 192.0.2.13:6432", "db3 192.0.2.13")),
+        ("patroni", (HAPROXY, "    server db1 192.0.2.11:6432 check port 8008\n", "")),
+        ("patroni", (PATRONI, "connect_address: 192.0.2.12:5432", "connect_address: 192.0.2.11:5432")),
+        ("patroni", (PATRONI, PARAMETER, f"    synchronous_commit: local\n{PARAMETER}")),
+        ("patroni", ("db2/**/patroni.service", "ExecStart=", "ExecStartPre=/bin/mkdir /run/x\nExecStart=")),
+        ("patroni", ("**/haproxy.cfg", "db3 192.0.2.13:6432 check", "db3 192.0.2.13:6432 weight 0 check")),
+        ("pgpool", ("db2/**/pgpool.conf", "enp0s8", "eth1")),
+        ("pgpool", ("**/pgpool.conf", "backend_port2 = 5432", "backend_port2 = 5433")),
+        ("repmgr", ("db2/**/promote.sh", "ssh root@pool", "sudo")),
+    ],
+)
+def test_the_only_suspect_restores_the_sound_files(plant, cluster, mistake):
+    directory = plant(cluster, mistake)
+    (only,) = hypotheses(directory)
+    assert not only.reservation
+    assert_restores(only, directory, cluster)
+
+
+@pytest.mark.parametrize(
+    ("cluster", "difference", "reason"),
+    [
+        ("patroni", (PATRONI, "/var/lib/postgresql/16/main", "/srv/pg"), "place of its data"),
+        ("pg_auto_failover", ("db2/**/pg_autoctl.cfg", "15/backup", "dumps"), "place of its data"),
+        ("patroni", (PATRONI, "example-repl", "Zebra-774-x"), "secret"),
+        ("pgpool", ("db2/**/.pgpass", "example-repl", "Zebra-774-x"), "secret"),
+        ("patroni", ("db[13]/**/patroni.yml", "mode: required", "mode: automatic"), "durability or fencing"),
+        ("repmgr", (SERVER, "ANY 1", "ANY 2"), "durability or fencing"),
+        ("repmgr", ("db[13]/**/postgresql.conf", "port =", "fsync = off\nport ="), "durability or fencing"),
+        ("repmgr", ("db2/**/promote.sh", "set -e", "set -e\nssh db1 pg_ctl stop"), "durability or fencing"),
+        ("patroni", (PATRONI, "  callbacks:", "  pre_promote: /bin/false\n  callbacks:"), "no cure"),
+        ("repmgr", ("db[13]/**/postgresql.conf", "archive_mode = on", "archive_mode = off"), "no cure"),
+        ("patroni", ("db[13]/**/haproxy.cfg", "    option httpchk GET /primary\n", ""), "no cure"),
+        ("patroni", (HAPROXY, ":5000", ":5000\n    bind *:5005"), "no cure"),
+    ],
+)
+def test_a_harmful_edit_is_never_tried_but_its_line_is_named(plant, cluster, difference, reason):
+    (only,) = hypotheses(plant(cluster, difference))
+    assert (only.settings, only.lines[0].host, only.is_named) == ({}, "db2", True)
+    assert reason in only.lines[0].reason
+    assert "Zebra" not in repr(only) and "example-repl" not in repr(only)
+
+
+@pytest.mark.parametrize(
+    "mistake",
+    [
+        (PATRONI, "host all all 192.0.2.0/24", "host all all 192.0.2.0/29"),
+        (POOLER, "pool_mode", "server_tls_sslmode = require\npool_mode"),
+        (HAPROXY, "GET /primary", "GET /primary\n    tcp-request connection reject if { src 192.0.2.0/24 }"),
+    ],
+)
+def test_an_edit_of_an_access_rule_is_tried_but_left_to_the_user(plant, mistake):
+    (only,) = hypotheses(plant("patroni", mistake))
+    assert only.settings and "authentication, TLS or an access rule" in only.reservation
+
+
+def test_the_stuck_programs_line_comes_before_harmless_differences(plant):
+    directory = plant(
+        "patroni",
+        (PATRONI, PARAMETER, f"    work_mem: 16MB\n{PARAMETER}"),
+        ("db1/**/pgbouncer.ini", "pool_mode", "verbose = 1\npool_mode"),
+        (POOLER, "pool_mode", "stats_period = 9\nmax_db_connections = 1\npool_mode"),
+    )
+    found = hypotheses(directory, "no more connections allowed (max_db_connections)", program="pgbouncer")
+    assert [entry.lines[0].text for entry in found[:2]] == ["max_db_connections = 1", "stats_period = 9"]
+
+
+def test_a_mistake_on_every_host_gets_the_default_on_every_host(plant):
+    directory = plant(
+        "repmgr", ("**/postgresql.conf", "port =", "default_transaction_read_only = on\nport =")
+    )
+    (only,) = hypotheses(directory, "cannot execute INSERT in a read-only transaction", program="postgres")
+    assert [(line.host, line.line) for line in only.lines] == [("db2", 5), ("db1", 5), ("db3", 5)]
+    assert_restores(only, directory, "repmgr")
+
+
+@pytest.mark.parametrize(("has_waited", "timers"), [(True, ["reconnect_attempts=300"]), (False, [])])
+def test_only_a_long_timer_is_guessed_at_and_only_after_a_wait(plant, has_waited, timers):
+    directory = plant("repmgr", ("**/repmgr.conf", "attempts=3", "attempts=300"))
+    found = hypotheses(directory, program="repmgrd", is_unexplained=True, has_waited=has_waited)
+    assert [entry.lines[0].text for entry in found if entry.lines[0].text.startswith("reconnect")] == timers
+    assert not any(entry.is_named for entry in found)
+
+
+def test_a_traced_line_is_named_although_every_host_has_it():
+    traced = ScriptLine("db2", "/etc/repmgr/promote.sh", 6, "It failed.")
+    (only,) = hypotheses(CLUSTERS / "repmgr", script_lines=(traced,))
+    assert (only.settings, only.lines[0].text) == ({}, "ssh root@pool systemctl reload pgbouncer")
+
+
+def test_an_edit_joins_a_known_remedy_in_the_same_file(plant):
+    directory = plant("patroni", (PATRONI, PARAMETER, f"    work_mem: 16MB\n{PARAMETER}"))
+    (only,) = hypotheses(directory)
+    changes = changes_of(spec_of(directory), {**only.settings, "patroni.member_slots_ttl": 7200})
+    text = patched({change.file: change.diff for change in changes}).content(only.lines[0].file).decode()
+    assert len(changes) == 3 and "member_slots_ttl" in text and "work_mem" not in text
+
+
+def test_edits_keep_line_endings_and_refuse_to_overlap():
+    assert apply_edits("a\r\nb", "x\na\r\nb", {LineSpan("f", 2, 0): "c\n"}) == "x\na\r\nb\nc\n"
+    with pytest.raises(NotEditableError):
+        apply_edits("a\nb\n", "a\nB\n", {LineSpan("f", 1, 1): ""})
+    with pytest.raises(NotEditableError):
+        apply_edits("a\nb\n", "a\nb\n", {LineSpan("f", 0, 2): "", LineSpan("f", 1, 1): ""})
