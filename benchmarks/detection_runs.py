@@ -156,7 +156,7 @@ class FirstFindingSearch(AssessmentListener):
         if remedy := assessment.recommendation:
             result.explanation += _advice(remedy)
             result.patch = "".join(change.diff for change in remedy.changes)
-            result.has_cured = remedy.has_cured
+            result.has_cured = bool(remedy.has_cured)
 
 
 def _explain(finding: AssessedFinding) -> Iterator[str]:
