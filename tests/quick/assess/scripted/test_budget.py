@@ -45,16 +45,17 @@ async def test_without_a_stated_budget_only_the_list_and_its_fix_run_over(assess
     assert (result.ended, result.recommendation.verified, len(labs.runs)) == ("complete", True, 6)
 
 
-@pytest.mark.parametrize("loses_writes", [True, False])
-async def test_a_precaution_joins_a_fix_but_is_not_one_by_itself(assess, monkeypatch, loses_writes):
+@pytest.mark.parametrize("has_race", [True, False])
+async def test_a_precaution_joins_a_fix_only_if_a_finding_needs_it(assess, monkeypatch, has_race):
+    def script(drill, spec):
+        if has_race and (drill.name, spec.sync) == ("manager", "on"):
+            return Happening(failover="failsafe_mode" in spec.patroni)
+        return lossy(drill, spec)
+
     precaution = Remedy({"patroni.failsafe_mode": True}, "Upgrade too.")
     monkeypatch.setattr(type(system("patroni")), "fix_precautions", lambda *_: [precaution])
-    fix = (await assess(ScriptedLabs(lossy if loses_writes else lambda *_: Happening()))).recommendation
-    if loses_writes:
-        assert fix.verified and fix.settings == {"sync": "on", "patroni.failsafe_mode": True}
-        assert fix.cost.endswith(" Upgrade too.")
-    else:
-        assert fix is None
+    fix = (await assess(ScriptedLabs(script))).recommendation
+    assert fix.verified and fix.settings == {"sync": "on", **(precaution.settings if has_race else {})}
 
 
 @pytest.mark.parametrize(("budget_s", "untested"), [(60, ["manager", "blip"]), (100, ["blip"])])

@@ -38,13 +38,15 @@ async def test_a_side_effect_on_another_failure_extends_the_change_or_refutes_it
         return Happening(outage_s=98.0) if is_slow else loss(drill, spec)
 
     result = await assess(ScriptedLabs(script), rto_s=30, changes=lambda _: (ConfigChange("a", "+x\n"),))
-    assert result.recommendation.settings == {"sync": "on", "patroni.retry_timeout": 4}
+    assert result.recommendation.settings == {"sync": "on"} | (
+        {"patroni.retry_timeout": 4} if is_curable else {}
+    )
     assert result.recommendation.verified is result.findings[0].remedy.verified is is_curable
     row = "manager none 1.0 s no loss, " + ("1.0 s" if is_curable else "98.0 s [FAIL]")
     assert row in summary(result) and "With the fix" in html(result)
     assert ("an RTO above 98 s" in summary(result)) is not is_curable
     assert Path(result.patch_file).read_text() == "+x\n"
-    assert any("With only sync=on" in one and "98.0 s" in one for one in result.warnings)
+    assert any("With only sync=on" in one and "98.0 s" in one for one in result.warnings) is is_curable
     assert load_assessment(Path(result.store)) == result
 
 
@@ -147,7 +149,7 @@ async def test_the_released_assessor_plans_and_runs(assess, tmp_path):
     assert (len(assessor.plan().failures), result.verdict, result.store) == (3, "pass", str(tmp_path))
 
 
-async def test_a_setting_is_not_credited_with_a_finding_whose_cause_it_does_not_address(assess, monkeypatch):
+async def test_findings_share_a_remedy_that_suits_them_all(assess, monkeypatch):
     timeline, sync, strict = (
         Remedy(settings, "")
         for settings in ({"patroni.check_timeline": True}, {"sync": "on"}, {"sync": "strict"})
@@ -171,9 +173,8 @@ async def test_a_setting_is_not_credited_with_a_finding_whose_cause_it_does_not_
     monkeypatch.setattr(type(system("patroni")), "remedies", remedies)
     result = await assess(ScriptedLabs(script), rto_s=30)
     credited = [finding.remedy.settings for finding in result.findings]
-    whole_change = {**timeline.settings, "patroni.retry_timeout": 4}
-    assert result.recommendation.settings == whole_change
-    assert credited[:2] == [timeline.settings, whole_change]
+    assert result.recommendation.settings == {**sync.settings, "patroni.retry_timeout": 4}
+    assert credited[:2] == [sync.settings, sync.settings]
 
 
 async def test_a_failure_is_marked_although_its_figures_meet_the_objectives(assess):

@@ -20,7 +20,8 @@ def repair(assess, monkeypatch):
     """Assess a cluster with eight odd lines. ``rejoins`` says with which edits a node rejoins after the partition."""
 
     def remedied(_self, spec, settings):
-        return replace(spec, name="lines" + "".join(str(LineSpan.from_key(key).line) for key in settings))
+        numbers = "".join(str(LineSpan.from_key(key).line) for key in settings)
+        return replace(spec, postgresql=replace(spec.postgresql, parameters={"edited.lines": numbers}))
 
     async def run(rejoins, known=(), reservation="", **changes):
         suspects = [
@@ -41,7 +42,7 @@ def repair(assess, monkeypatch):
         runs = []
 
         def script(drill, spec):
-            edits = {int(digit) for digit in spec.name if digit.isdigit()}
+            edits = set(map(int, str(spec.postgresql.parameters.get("edited.lines", ""))))
             runs.append((drill.name, edits))
             return Happening(rejoins=drill.name != "partition" or rejoins(edits))
 

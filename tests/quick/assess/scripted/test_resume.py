@@ -154,7 +154,7 @@ def test_every_report_lists_an_inconclusive_run_with_what_it_saw(labs):
 
 
 def test_the_summary_says_how_often_a_finding_occurred(labs):
-    shown = [Happening(failover=False)]
+    shown = [Happening(lost=1)]
     labs.script = lambda *_: shown.pop() if shown else Happening()
     assert "partition, in 1 of 3 runs" in outlast_in_process("assess", "lab.yaml", "--no-simulate").out
 

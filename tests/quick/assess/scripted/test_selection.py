@@ -202,7 +202,8 @@ def test_a_selection_that_cannot_be_honoured_is_refused_before_anything_starts(w
     assert [*runs_folder().iterdir()] == []
 
 
-async def test_the_progress_says_why_a_failure_runs_again(assess):
+@pytest.mark.parametrize(("only", "repeats"), [((), 2), (("partition",), 0)])
+async def test_a_finding_is_repeated_only_if_its_fix_can_be_verified(assess, only, repeats):
     lines: list[str] = []
-    await assess(ScriptedLabs(lossy), selection=FailureSelection(only=("partition",)), progress=lines.append)
-    assert any(" running again to confirm the result: " in line for line in lines)
+    await assess(ScriptedLabs(lossy), selection=FailureSelection(only=only), progress=lines.append)
+    assert sum(" running again to confirm the result: " in line for line in lines) == repeats
