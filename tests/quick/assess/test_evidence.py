@@ -78,6 +78,12 @@ def test_a_probes_error_is_left_out_if_it_follows_from_a_lasting_one(lasted_s, i
     assert ("refused SSL" in sentence, "max_client_conn" in sentence) == (True, is_quoted)
 
 
+def test_a_known_cause_stays_and_is_shown_without_plain_information():
+    lines = summary_of(logged(12, "Stopping")).lines
+    explained = explain(Occurrence("", "Known.", ("hop-misrouted",), log_lines=lines), [])
+    assert (explained.cause, explained.log_lines) == ("Known.", ())
+
+
 def test_the_summary_of_a_run_holds_no_secret(monkeypatch):
     monkeypatch.setattr(blame, "folded_lines", lambda *_, break_ns: [logged(12, "login failed: Tr0ub4dor")])
     monkeypatch.setattr(blame, "log_files", lambda *_: {})

@@ -22,7 +22,8 @@ def explain(occurrence: Occurrence, passing: Sequence[RunOutcome]) -> Occurrence
     if occurrence.script_lines:
         return _blame_script(occurrence)
     if set(occurrence.rules) - {STUCK_HOP}:
-        return occurrence
+        # Beside a known cause, lines of plain information would only distract.
+        return replace(occurrence, log_lines=tuple(line for line in lines if line.severity))
     return replace(occurrence, cause=f"{occurrence.cause} {_conclude(occurrence)}".strip())
 
 
