@@ -36,6 +36,8 @@ from outlast._internal.frontends.cli.main import run
 from outlast._internal.frontends.cli.worker_exit import exit_on_sigterm, removed_at_exit
 from outlast._internal.lab.hosts.agent.serve import detach, run_to_exit
 from outlast._internal.lab.hosts.agent.syscalls import die_with_parent
+from outlast._internal.lab.hosts.netns.kernel_trial import missing_parts
+from outlast._internal.lab.hosts.netns.launcher import LAUNCH_SERVER, start_launch_server
 from outlast._internal.lab.hosts.state import RUNS
 from outlast._internal.lab.interfaces.start_copy import START_COPY, StartCopy
 
@@ -48,6 +50,15 @@ _MODULES: Final = (
     "outlast._internal.postgres.clients.connection_probe",
     "numpy.ma",
 )
+_LAB_MODULES: Final = (
+    "outlast._internal.drill.workloads.worker",
+    "outlast._internal.postgres.workloads.base",
+    "outlast._internal.postgres.clients.sql_worker",
+    "outlast._internal.postgres.features.entry_probe",
+    "outlast._internal.places.as_written.guest.firmware",
+    "outlast._internal.places.as_written.guest.store",
+)
+"""The modules that the processes inside each lab would otherwise import."""
 _REAP_S: Final = 0.2
 
 
@@ -62,13 +73,14 @@ def _warm_up(systems: list[str]) -> None:
     for name in systems:
         rules_of(name)
         system(name).warm_up_for_forks()
+    missing_parts()
 
 
-def _run(folder: str, streams: list[int], server: int) -> NoReturn:
+def _run(folder: str, streams: list[int], server: int, launch_server: int) -> NoReturn:
     commands, out, errors = streams
     for place, stream in enumerate([os.open(os.devnull, os.O_RDONLY), out, errors]):
         os.dup2(stream, place)
-    (commands,) = detach([commands])
+    commands, launch_server = detach([commands, launch_server])
     die_with_parent(signal.SIGTERM)
     if os.getppid() != server:
         sys.exit(1)
@@ -76,6 +88,7 @@ def _run(folder: str, streams: list[int], server: int) -> NoReturn:
     os.environ[RUNS] = folder
     gc.enable()
     SAVES_CPU.set(True)
+    LAUNCH_SERVER.set(socket.socket(fileno=launch_server))
     lab, channel = HandedLab(), socket.socket(fileno=commands)
     channel.setblocking(True)
     with removed_at_exit(lab):
@@ -110,6 +123,7 @@ def _reply(pipe: int, number: int) -> None:
 def main() -> None:
     """Serve requests until stdin is closed. The command-line arguments name the systems whose modules to preload."""
     gc.disable()
+    launch_server = start_launch_server(_LAB_MODULES).detach()
     _warm_up(sys.argv[1:])
     gc.freeze()
     requests, server = socket.socket(fileno=0), os.getpid()
@@ -125,7 +139,7 @@ def main() -> None:
             return
         *streams, status = descriptors
         if (pid := os.fork()) == 0:
-            run_to_exit(partial(_run, os.fsdecode(message), streams, server))
+            run_to_exit(partial(_run, os.fsdecode(message), streams, server, launch_server))
         runs[pid] = status
         _reply(status, pid)
         for stream in streams:

@@ -90,12 +90,12 @@ def port_holder(port: int) -> str:
         try:
             if not any(str(file.readlink()) in sockets for file in (process / "fd").iterdir()):
                 continue
-            argv = (process / "cmdline").read_bytes().decode(errors="replace").split("\0")
+            directory = (process / "cwd").readlink()
             name = (process / "comm").read_text().strip()
         except OSError:
             continue
-        lab = next((Path(word).name for word in argv if Path(word).parent.name == "labs"), None)
-        return f"lab {lab}" if lab and name == GATE else f"{name} (pid {process.name})"
+        is_lab = name == GATE and directory.parent.name == "labs"
+        return f"lab {directory.name}" if is_lab else f"{name} (pid {process.name})"
     return ""
 
 

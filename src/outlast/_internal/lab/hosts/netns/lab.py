@@ -26,6 +26,7 @@ from outlast._internal.lab.hosts.base import Ability
 from outlast._internal.lab.hosts.code_folders import code_folders
 from outlast._internal.lab.hosts.netns.host import NetnsHost
 from outlast._internal.lab.hosts.netns.lab_files import PID_NAME, LaunchPlan, init_pid
+from outlast._internal.lab.hosts.netns.launcher import run_launcher
 from outlast._internal.lab.hosts.own_container import namespaces_hint
 from outlast._internal.lab.hosts.state import cache_folder, runs_folder
 
@@ -177,31 +178,16 @@ class NetnsLab(AgentLab[NetnsHost]):
             os.close(handle)
 
     async def _launch(self) -> None:
-        reader, writer = os.pipe2(os.O_CLOEXEC)
-        launcher = await asyncio.create_subprocess_exec(
-            sys.executable,
-            "-m",
-            "outlast._internal.lab.hosts.netns.launch",
-            str(self.folder),
-            # The init process may import numpy and then fork. Forking is unsafe in a process with threads, so keep
-            # numpy's BLAS library from starting any.
-            env={**os.environ, "OPENBLAS_NUM_THREADS": "1"},
-            stdin=reader,
-            stdout=asyncio.subprocess.PIPE,
-            stderr=asyncio.subprocess.PIPE,
-            start_new_session=True,
-        )
-        os.close(reader)
-        self._lifeline = writer
+        reader, self._lifeline = os.pipe2(os.O_CLOEXEC)
         try:
             async with asyncio.timeout(scaled(LAUNCH_TIMEOUT_S)):
-                out, err = await launcher.communicate()
+                said = await run_launcher(self.folder, reader)
         except TimeoutError as error:
-            launcher.kill()
             raise HostError(
                 f"lab {self.name}: the init process was not ready within {scaled(LAUNCH_TIMEOUT_S):g} s"
             ) from error
-        said = out.decode().strip()
+        finally:
+            os.close(reader)
         if said == "ready":
             return
         if said.startswith("refused: "):
@@ -211,7 +197,7 @@ class NetnsLab(AgentLab[NetnsHost]):
             )
         log = self.folder / "init.log"
         init_log = log.read_text(errors="replace") if log.exists() else ""
-        raise HostError(f"lab {self.name}: {said or err.decode().strip()} {init_log[-2000:]}".rstrip())
+        raise HostError(f"lab {self.name}: {said} {init_log[-2000:]}".rstrip())
 
 
 def _require_pidfds() -> None:

@@ -29,11 +29,11 @@ _LOOK_AGAIN_S: Final = 0.1
 def main(folder: Path) -> int:
     """Launch the lab in ``folder`` from a forked child, which stays behind as the parent of the lab's init."""
     if os.fork() == 0:
-        _launch_and_reap(folder)
+        launch_and_reap(folder)
     return 0
 
 
-def _launch_and_reap(folder: Path) -> NoReturn:
+def launch_and_reap(folder: Path) -> NoReturn:
     """Launch the lab, and stay alive as the parent of the lab's init process.
 
     To wait, this process executes ``tail --pid``, which exits when the init does. SIGCHLD stays ignored, so the

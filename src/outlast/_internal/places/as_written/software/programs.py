@@ -253,9 +253,19 @@ def client_script() -> str:
     return f"#!{sys.executable} -IS\n{Path(client.__file__).read_text()}"
 
 
-def _outlast_script(code: str) -> str:
-    directory = Path(outlast.__file__).parents[1]
-    return f"#!{sys.executable}\nimport sys\nsys.path.append({str(directory)!r})\n{code}"
+def _guest_script(module: str) -> str:
+    """Return the source of a script that runs a module of the package ``guest``."""
+    return f"""\
+#!{sys.executable}
+import gc, sys
+sys.path.append({str(Path(outlast.__file__).parents[1])!r})
+sys.modules["ssl"] = None  # it is slow to load, and asyncio works without it
+gc.disable()
+from outlast._internal.places.as_written.guest.{module} import main
+gc.freeze()
+gc.enable()
+main()
+"""
 
 
 def locale_links(stack: Stack) -> dict[str, Path]:
@@ -307,7 +317,5 @@ def supply_programs(host: StackHost, builds: HostPrograms) -> dict[str, Path]:
     ):
         host.supply(path, client_script())
     for name in ("init", "dns"):
-        # Block the import of ssl, which is slow to load. asyncio works without it.
-        code = f"sys.modules['ssl'] = None\nfrom outlast._internal.places.as_written.guest.{name} import main\nmain()\n"
-        host.supply(f"/usr/lib/outlast/{name}", _outlast_script(code))
+        host.supply(f"/usr/lib/outlast/{name}", _guest_script(name))
     return {path: target for path, target in links.items() if Path(path) != target}
