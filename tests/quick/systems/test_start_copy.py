@@ -3,18 +3,33 @@
 from outlast._internal.lab.interfaces.start_copy import StartCopy
 
 
+def _save(copy, name, content):
+    source = copy.path.with_name(name)
+    source.write_bytes(content)
+    copy.save(source)
+
+
+def _load(copy):
+    directory = copy.path.with_name("lab")
+    directory.mkdir(exist_ok=True)
+    if not copy.load(directory):
+        return None
+    (file,) = directory.iterdir()
+    return file.name, file.read_bytes()
+
+
 def test_the_first_copy_is_kept(tmp_path):
     copy = StartCopy(tmp_path / "copy")
     copy.path.touch()
-    assert copy.load() is None
-    copy.save("first.tar", b"one")
-    copy.save("second.tar", b"two")
-    assert copy.load() == ("first.tar", b"one")
+    assert _load(copy) is None
+    _save(copy, "first.tar", b"one")
+    _save(copy, "second.tar", b"two")
+    assert _load(copy) == ("first.tar", b"one")
 
 
 def test_a_copy_whose_writer_was_killed_is_replaced(tmp_path):
     copy = StartCopy(tmp_path / "copy")
     copy.path.write_bytes(bytes(256) + b"half of an archive")
-    assert copy.load() is None
-    copy.save("whole.tar", b"all")
-    assert copy.load() == ("whole.tar", b"all")
+    assert _load(copy) is None
+    _save(copy, "whole.tar", b"all")
+    assert _load(copy) == ("whole.tar", b"all")

@@ -43,15 +43,18 @@ class LabPlace(AssessedPlace):
 
     def __init__(self) -> None:
         self.executor_for: Callable[[Path], Executor] | None = None
-        self._last_listed: tuple[ClusterSpec, Sequence[FailureMode]] | None = None
+        self._listed: list[tuple[ClusterSpec, Sequence[FailureMode]]] = []
         self._packed: dict[str, list[str]] = {}
         self._archives = contextlib.ExitStack()
 
     def failures(self, spec: ClusterSpec) -> Sequence[FailureMode]:
-        """Return the system's own list. The last result is cached, because building the list is slow."""
-        if self._last_listed is None or self._last_listed[0] != spec:
-            self._last_listed = spec, system(spec.system).failures(spec)
-        return self._last_listed[1]
+        """Return the system's own list. It is cached for each configuration, because building it is slow."""
+        for known, failures in self._listed:
+            if known == spec:
+                return failures
+        failures = system(spec.system).failures(spec)
+        self._listed.append((spec, failures))
+        return failures
 
     def overhead_s(self, spec: ClusterSpec) -> float:
         return OVERHEAD_S + system(spec.system).extra_start_s

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
+import shutil
 from contextvars import ContextVar
 from dataclasses import dataclass
 from pathlib import Path
@@ -29,25 +30,32 @@ class StartCopy:
 
     path: Path
 
-    def load(self) -> tuple[str, bytes] | None:
-        """Return the name and content of the cached entry, or None if the cache is empty, locked or unreadable."""
-        with contextlib.suppress(OSError), self.path.open("rb") as file:
-            fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
-            if name := file.read(_NAME_BYTES).rstrip(b"\0"):
-                return name.decode(), file.read()
-        return None
+    def load(self, directory: Path) -> bool:
+        """Copy the cached file into a directory. Return False if the cache is empty, locked or unreadable."""
+        with contextlib.ExitStack() as opened:
+            try:
+                file = opened.enter_context(self.path.open("rb"))
+                fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+                name = file.read(_NAME_BYTES).rstrip(b"\0").decode()
+            except OSError:
+                return False
+            if name:
+                with (directory / name).open("wb") as copy:
+                    shutil.copyfileobj(file, copy)
+            return bool(name)
 
-    def save(self, name: str, content: bytes) -> None:
-        """Store an entry. Do nothing if another lab has stored or is storing one, or if the write fails."""
+    def save(self, source: Path) -> None:
+        """Store a file. Do nothing if another lab has stored or is storing one, or if the write fails."""
         with contextlib.suppress(OSError), self.path.open("r+b") as file:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
             if file.read(_NAME_BYTES).rstrip(b"\0"):
                 return
             file.seek(_NAME_BYTES)
-            file.write(content)
+            with source.open("rb") as content:
+                shutil.copyfileobj(content, file)
             file.truncate()
             file.seek(0)
-            file.write(name.encode())
+            file.write(source.name.encode())
 
 
 START_COPY: Final[ContextVar[StartCopy | None]] = ContextVar("start_copy", default=None)

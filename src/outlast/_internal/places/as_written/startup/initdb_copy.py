@@ -29,10 +29,8 @@ def sharing_initdb(root: Path) -> Iterator[None]:
         return
     directory = root / INITDB_COPIES.lstrip("/")
     directory.mkdir()
-    if saved := copy.load():
-        name, content = saved
-        (directory / name).write_bytes(content)
+    is_cached = copy.load(directory)
     yield
-    if not saved and (made := next(directory.glob("*.tar"), None)):
-        copy.save(made.name, made.read_bytes())
+    if not is_cached and (made := next(directory.glob("*.tar"), None)):
+        copy.save(made)
     shutil.rmtree(directory, ignore_errors=True)
