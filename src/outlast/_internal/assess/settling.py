@@ -26,7 +26,7 @@ from outlast._internal.results.history.coverage import (
 from outlast._internal.results.history.review import REVIEW_KEY, SERVES, ReviewItem
 from outlast._internal.results.report.review import first_place, merged
 
-_HOST_DIFFERS: Final = "host-differs"
+HOST_DIFFERS: Final = "host-differs"
 _PREDICTED: Final = frozenset({*DOWNTIME_KINDS, FindingKind.NO_REJOIN})
 
 
@@ -119,7 +119,7 @@ def differences_to_check(
     return [
         item
         for item in review
-        if item.rule == _HOST_DIFFERS
+        if item.rule == HOST_DIFFERS
         and (WHOLE_CLUSTER in involved or bystanders.isdisjoint(item.file.split("/")))
     ]
 

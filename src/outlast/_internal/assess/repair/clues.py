@@ -8,6 +8,7 @@ from pathlib import Path
 from outlast._internal.assess.cases import Confirmed
 from outlast._internal.assess.evidence import explain
 from outlast._internal.assess.outcome import DATA_KINDS, RunOutcome
+from outlast._internal.assess.settling import HOST_DIFFERS
 from outlast._internal.lab.interfaces.assessment import Clues
 from outlast._internal.results.history.assessment import FindingKind
 
@@ -25,7 +26,7 @@ def gather_clues(finding: Confirmed, passing: Sequence[RunOutcome]) -> Clues:
     members = {member.name for member in experiment.spec.members()}
     warned = set()
     for item in finding.case.review:
-        if item.line and item.severity != "note" and not item.is_trade_off:
+        if item.line and item.severity != "note" and not item.is_trade_off and item.rule != HOST_DIFFERS:
             warned.add((str(Path(item.file).absolute()), item.line))
     is_about_data = finding.kind in DATA_KINDS
     is_broken = finding.symptom.is_stuck or finding.kind in (FindingKind.NO_REJOIN, FindingKind.FEATURE_LOST)
