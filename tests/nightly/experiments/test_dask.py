@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import re
@@ -291,6 +292,46 @@ def test_a_killed_worker_is_reported_and_leaves_no_passwords(fleet: Fleet) -> No
     row = json.loads(Path(json.loads(out)["store"], "runs.jsonl").read_text())
     assert row["tries"] > 1 and row["acked"]
     until(lambda: not lab.exists() and not [*fleet.folder.rglob("outlast-*")], "the run's files to go", 60)
+    assert files_containing(fleet.folder, "sesame-4711") == []
+
+
+def freeze_tree(pid: int) -> list[int]:
+    """Stop a process and its descendants, so that none can react to the death of another. Return their IDs."""
+    frozen = []
+    with contextlib.suppress(ProcessLookupError):
+        os.kill(pid, signal.SIGSTOP)
+        frozen.append(pid)
+    children = subprocess.run(["pgrep", "-P", str(pid)], capture_output=True, text=True, check=False)
+    for child in children.stdout.split():
+        frozen += freeze_tree(int(child))
+    return frozen
+
+
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize("has_loaded_data", [False, True])
+def test_a_worker_that_is_killed_with_its_run_leaves_no_passwords(
+    fleet: Fleet, has_loaded_data: bool
+) -> None:
+    rows = fleet.user_files / "rows.sql"
+    rows.write_text("CREATE TABLE logins AS SELECT 'sesame-4711' AS password;")
+    fleet.add_workers(1)
+    argv = command(*fleet.campaign("--runs", "1", "--duration", "1h", "--set", f"data={rows}"))
+    with subprocess.Popen(argv, stdout=subprocess.DEVNULL) as campaign:
+        try:
+            until(lambda: [*fleet.folder.glob("labs/*/cluster.json")], "a lab", 90)
+            if has_loaded_data:
+                until(
+                    lambda: [*fleet.folder.glob("dask-*/*/outlast-*/runs/*/ops/*")], "the load to start", 90
+                )
+                assert files_containing(fleet.folder, "sesame-4711")
+            tree = freeze_tree(fleet.processes[1].pid)
+            assert len(tree) > 1
+            for pid in reversed(tree):
+                os.kill(pid, signal.SIGKILL)
+            until(lambda: not fleet.labs(), "the lab to be removed")
+            until(lambda: not [*fleet.folder.glob("dask-*/*/outlast-*")], "the run's files to be removed")
+        finally:
+            campaign.kill()
     assert files_containing(fleet.folder, "sesame-4711") == []
 
 

@@ -17,6 +17,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import IO, Final
 
+from outlast._internal.experiments.campaigns.cleaner import start_cleaner
 from outlast._internal.experiments.campaigns.executor import run_module
 from outlast._internal.experiments.campaigns.outcome import RunEnd
 
@@ -46,18 +47,12 @@ async def pack_run(arguments: Sequence[str]) -> bytes | RunEnd:
 
 async def run_parcel(parcel: bytes, scratch: Path) -> RemoteResult:
     """Run a parcel on this machine. The directory ``scratch`` is created for the run, and removed after it."""
-    stores = scratch / "runs"
-    scratch.mkdir(mode=0o700)
-    try:
-        with tempfile.TemporaryFile(dir=scratch) as file:
-            file.write(parcel)
-            file.flush()
-            end = await run_module([_MODULE, "run", _path_of(file), str(scratch)], stores)
-        if not stores.exists():
-            return RemoteResult(end)
-        return RemoteResult(end, str(stores), await asyncio.to_thread(_zip_directory, stores))
-    finally:
-        shutil.rmtree(scratch, ignore_errors=True)
+    async with start_cleaner(scratch) as cleaner:
+        scratch.mkdir(mode=0o700)
+        try:
+            return await _run_in(scratch, parcel, cleaner)
+        finally:
+            shutil.rmtree(scratch, ignore_errors=True)
 
 
 def store_result(result: RemoteResult, directory: Path) -> RunEnd:
@@ -73,6 +68,17 @@ def store_result(result: RemoteResult, directory: Path) -> RunEnd:
     new_path = json.dumps(str(directory))[1:-1]
     report = json.dumps(result.end.document).replace(old_path, new_path)
     return replace(result.end, document=json.loads(report))
+
+
+async def _run_in(scratch: Path, parcel: bytes, cleaner: IO[bytes]) -> RemoteResult:
+    stores = scratch / "runs"
+    with tempfile.TemporaryFile(dir=scratch) as file:
+        file.write(parcel)
+        file.flush()
+        end = await run_module([_MODULE, "run", _path_of(file), str(scratch), _path_of(cleaner)], stores)
+    if not stores.exists():
+        return RemoteResult(end)
+    return RemoteResult(end, str(stores), await asyncio.to_thread(_zip_directory, stores))
 
 
 def _zip_directory(directory: Path) -> bytes:

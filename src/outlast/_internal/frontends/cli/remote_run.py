@@ -1,7 +1,7 @@
 """Packs a run on the user's machine, and runs it on another machine that has none of the user's files.
 
-    python -m MODULE pack PARCEL ARGUMENTS…    reads the inputs of ``outlast ARGUMENTS``, and writes them to PARCEL
-    python -m MODULE run PARCEL DIRECTORY      runs that command in the scratch directory DIRECTORY
+    python -m MODULE pack PARCEL ARGUMENTS…       reads the inputs of ``outlast ARGUMENTS``, and writes them to PARCEL
+    python -m MODULE run PARCEL DIRECTORY PIPE    runs that command in the scratch directory DIRECTORY
 
 Both steps run the real command, so the inputs and the Repeat command are those of a local run. A parcel is a pickle,
 like everything else that a Dask worker receives.
@@ -13,7 +13,6 @@ import contextlib
 import os
 import pickle
 import resource
-import shutil
 import sys
 import tempfile
 from collections.abc import Mapping
@@ -37,6 +36,7 @@ from outlast._internal.experiments.run_inputs import (
 from outlast._internal.frontends.cli.main import run
 from outlast._internal.frontends.cli.output import print_json
 from outlast._internal.frontends.cli.worker_exit import exit_on_sigterm
+from outlast._internal.lab.clusters.removal import CLEANER_PIPE
 from outlast._internal.lab.interfaces.registry import system
 
 _SENT_VARIABLES: Final = ("OUTLAST_FETCH", "OUTLAST_POSTGRESQL")
@@ -101,17 +101,13 @@ def _read_content(path: Path) -> bytes | dict[str, bytes]:
         raise ConfigError(f"cannot read the file: {error.strerror}", file=str(path)) from error
 
 
-def run_parcel(file: Path, directory: Path) -> int:
-    """Run a packed command, and return its exit code. If the parent process dies, remove ``directory``."""
-    parent = os.getppid()
+def run_parcel(file: Path, directory: Path, cleaner_pipe: Path) -> int:
+    """Run a packed command, and return its exit code. The names of its labs are written to ``cleaner_pipe``."""
     exit_on_sigterm()
-    try:
-        os.chdir(directory)
-        with contextlib.ExitStack() as open_files:
-            return run(_unpack(file, open_files))
-    finally:
-        if os.getppid() != parent:
-            shutil.rmtree(directory, ignore_errors=True)
+    os.chdir(directory)
+    with cleaner_pipe.open("w") as pipe, contextlib.ExitStack() as open_files:
+        CLEANER_PIPE.set(pipe)
+        return run(_unpack(file, open_files))
 
 
 def _unpack(file: Path, open_files: contextlib.ExitStack) -> list[str]:
@@ -164,4 +160,4 @@ if __name__ == "__main__":
     os.environ.setdefault("OPENBLAS_THREAD_TIMEOUT", "4")  # as in the outlast command
     if sys.argv[1] == "pack":
         sys.exit(pack(Path(sys.argv[2]), sys.argv[3:]))
-    sys.exit(run_parcel(Path(sys.argv[2]), Path(sys.argv[3])))
+    sys.exit(run_parcel(Path(sys.argv[2]), Path(sys.argv[3]), Path(sys.argv[4])))
