@@ -16,7 +16,9 @@ def coverage_of(plan: RunnablePlan, cases: Sequence[FailureCase]) -> tuple[HostD
     duties = [duty for case in cases for duty in _duties_of(case)]
     duties = list(_judge_entries(duties, plan))
     for failure in plan.not_selected:
-        duties += [replace(duty, reason="--only left its step out") for duty in failure.duties]
+        duties += [
+            replace(duty, reason=f"{plan.selection.option} left its step out") for duty in failure.duties
+        ]
     for left in plan.excluded:
         duties += [
             replace(duty, reason=left.reason, is_testable=left.shortens_list) for duty in left.failure.duties

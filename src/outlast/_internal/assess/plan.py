@@ -147,7 +147,7 @@ def plan_of(request: AssessmentRequest) -> RunnablePlan:
             experiments.append(_experiment(failure, spec, place, request))
         except (ConfigError, UnavailableError) as error:
             if selection.only:
-                raise ConfigError(f"{name} cannot be tested: {error.message}", key="--only") from None
+                raise ConfigError(f"{name} cannot be tested: {error.message}", key=selection.option) from None
             refused.append(UntestedItem(failure.drill.title or name, error.message))
     if not experiments:
         raise UnavailableError(

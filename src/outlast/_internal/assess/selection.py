@@ -26,6 +26,7 @@ class FailureSelection:
         not_allowed: The optional failures that cannot run in the environment under test, such as an attached
             cluster. If there are any, the verdict cannot be ``pass``, but a fix can still be verified.
         exits_first: Whether to stop at the first finding that fails the assessment, and to seek no fix.
+        option: The option that set ``only``, as reports name it.
     """
 
     only: tuple[str, ...] = ()
@@ -33,6 +34,7 @@ class FailureSelection:
     skipped: tuple[str, ...] = ()
     not_allowed: tuple[str, ...] = ()
     exits_first: bool = False
+    option: str = "--only"
 
     def __post_init__(self) -> None:
         for value in self.accepted:
@@ -60,7 +62,7 @@ class FailureSelection:
     def names_by_option(self) -> dict[str, Sequence[str]]:
         """The failures that ``--only`` and ``--accept`` name."""
         failures = [name for name in accepted_names(self.accepted) if not is_entry_name(name)]
-        return {"--only": self.only, "--accept": failures}
+        return {self.option: self.only, "--accept": failures}
 
     @property
     def is_shortened(self) -> bool:

@@ -158,7 +158,10 @@ class AssessmentState:
                 *result.untested_of(cases, ended),
                 *plan.refused,
                 *plan.excluded_items(shortening=True),
-                *(UntestedItem(left.drill.title, "--only left it out") for left in plan.not_selected),
+                *(
+                    UntestedItem(left.drill.title, f"{plan.selection.option} left it out")
+                    for left in plan.not_selected
+                ),
                 *plan.excluded_items(shortening=False),
                 *plan.untestable,
                 *self.proposals.not_tested,
@@ -240,7 +243,7 @@ def _before_simulation(plan: RunnablePlan) -> list[UntestedItem]:
     if plan.simulates:
         reason = "the assessment ended before it"
     elif plan.request.simulate:
-        reason = "--only turns the simulation off"
+        reason = f"{plan.selection.option} turns the simulation off"
     else:
         reason = "the simulation was turned off"
     return [UntestedItem(suspects.WHAT, reason)]

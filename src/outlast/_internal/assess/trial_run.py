@@ -63,13 +63,21 @@ def describe_end(trial: Trial, outcome: RunOutcome) -> str:
     """Return the progress line for a run that has ended."""
     label = label_of(trial)
     if outcome.found:
-        return f"found: {label}: {'; '.join(found.summary for found in outcome.found.values())}"
+        summaries = "; ".join(finding.summary for finding in outcome.found.values())
+        return f"found: {label}: {summaries}"
     if outcome.is_cluster_error:
         return f"no verdict: {label}: {outcome.error}"
     if outcome.gap:
         return f"no verdict: {label}: {outcome.gap}"
+    return _describe_clean_run(trial, outcome)
+
+
+def _describe_clean_run(trial: Trial, outcome: RunOutcome) -> str:
+    """Return the progress line for a run without findings, with anything that still prevents a pass."""
+    label = label_of(trial)
     if any(earlier.found for earlier in trial.outcomes):
         return f"passed this time, but the earlier finding counts: {label}"
-    if names := [duty.name for duty in outcome.duties if duty.never_worked]:
-        return f"no finding, but {joined(names)} never worked: {label}"
+    unusable = [duty.name for duty in outcome.duties if duty.never_worked]
+    if unusable:
+        return f"no finding, but {joined(unusable)} never worked: {label}"
     return f"passed: {label}"

@@ -123,6 +123,6 @@ def _doubts_about_lab(plan: RunnablePlan, differences: Sequence[LabDifference]) 
 
 def _omissions(plan: RunnablePlan) -> Iterator[str]:
     if plan.not_selected:
-        yield f"--only leaves out {plural(len(plan.not_selected), 'failure')}"
+        yield f"{plan.selection.option} leaves out {plural(len(plan.not_selected), 'failure')}"
     if excluded := plan.excluded_items(shortening=True):
         yield f"the list lacks {plural(len(excluded), 'excluded failure')}"

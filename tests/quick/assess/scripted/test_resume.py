@@ -88,7 +88,7 @@ def test_resume_refuses_other_inputs(labs, monkeypatch):
     def refusal(*options):
         return command("--resume", *options).json["error"]["message"]
 
-    assert "no assessment of these inputs" in refusal()
+    assert "found no earlier assessment" in refusal()
     store = command("-x", "--seed", "1").json["store"]
     for option, value in {
         "--rto": "90s",
@@ -137,6 +137,9 @@ def test_last_failed_selects_a_failure_until_it_passes(labs):
     result = command("--last-failed", "--accept", "manager").json
     assert (names(labs), result["verdict"], result["selected_verdict"]) == (["partition"], "unknown", "pass")
     assert "--only partition" in result["replay"]
+    assert "--last-failed leaves out" in str(result["reasons"])
+    assert "--last-failed left it out" in str(result["not_tested"])
+    assert "--only" not in str(result["not_tested"])
     assert command("--last-failed").json["verdict"] == "pass"
 
 

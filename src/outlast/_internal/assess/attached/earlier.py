@@ -62,7 +62,11 @@ def to_resume(earlier: Sequence[EarlierAssessment], request: PlaceRequest) -> Ea
     """
     last = next((stored for stored in earlier if stored.assessment.only == request.only), None)
     if last is None:
-        raise ConfigError("this cluster has no such assessment to go on with", key="--resume", hint="omit it")
+        raise ConfigError(
+            "found no matching earlier assessment of this cluster",
+            key="--resume",
+            hint="omit --resume to start a new assessment",
+        )
     if last.assessment.objectives.rto_s != request.rto_s:
         raise ConfigError(
             "the last assessment had another --rto",

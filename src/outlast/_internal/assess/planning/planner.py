@@ -91,7 +91,8 @@ class Planner:
         runnable = [failure.drill.name for failure in place.runnable_failures(spec)]
         only = select_last_failed(self._arguments, runnable, self._listener.progress)
         self._arguments = self._arguments.with_only(only)
-        self._selection = self._arguments.selection()
+        option = "--only with --last-failed" if self._selection.only else "--last-failed"
+        self._selection = replace(self._arguments.selection(), option=option)
 
     def _request(self, subject: AssessedCluster, place: AssessedPlace) -> AssessmentRequest:
         """Return a request whose budget starts now."""

@@ -158,12 +158,22 @@ def _is_cluster_too_slow(outage: CheckResult, run: ShownRun) -> bool:
 
 
 def _describe(checks: Sequence[CheckResult], run: ShownRun) -> Occurrence:
-    causes = [read_cause(check) for check in checks]
+    """Describe failed checks as one finding, which gives each cause and each remedy once."""
+    explanations = []
+    rules = []
+    remedies = []
+    for check in checks:
+        cause = read_cause(check)
+        explanations.append(cause.sentence)
+        if cause.rule and cause.rule not in rules:
+            rules.append(cause.rule)
+        if cause.remedy and cause.remedy not in remedies:
+            remedies.append(cause.remedy)
     return Occurrence(
         summary=_join_sentences(map(_headline, checks)),
-        cause=_join_sentences(cause.sentence for cause in causes),
-        rules=tuple(dict.fromkeys(cause.rule for cause in causes if cause.rule)),
-        advice="\n\n".join(dict.fromkeys(cause.remedy for cause in causes if cause.remedy)),
+        cause=_join_sentences(explanations),
+        rules=tuple(rules),
+        advice="\n\n".join(remedies),
         timeline=list_events(run, checks[0]),
     )
 

@@ -228,7 +228,7 @@ def unverified_advice(assessment: Assessment) -> str:
             "and after."
         )
     if _fix_passed_selection(assessment):
-        return "Run the same command without --only, to verify it on the whole list."
+        return "Run the same command without --only or --last-failed, to verify it on the whole list."
     return "Apply it to a copy of your files, and assess that before you roll it out."
 
 

@@ -1,4 +1,4 @@
-"""``--resume`` in labs: chooses the assessment to go on with, and refuses if its runs tested something else."""
+"""``--resume`` in labs: chooses the assessment to resume, and refuses if its runs tested something else."""
 
 from __future__ import annotations
 
@@ -33,7 +33,11 @@ def choose_resumed(arguments: AssessArguments, now: AssessedInputs) -> tuple[Pat
         return store, earlier
     if changes:
         raise ConfigError(changes[0], key="--resume", hint=_START_AGAIN)
-    raise ConfigError("there is no assessment of these inputs to go on with", key="--resume", hint="omit it")
+    raise ConfigError(
+        "found no earlier assessment of this cluster or program",
+        key="--resume",
+        hint="omit --resume to start a new assessment",
+    )
 
 
 def _add_outputs(earlier: AssessedInputs, now: AssessedInputs) -> AssessedInputs:

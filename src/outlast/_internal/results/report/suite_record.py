@@ -147,23 +147,35 @@ def judge_suite(plan: SuitePlan, records: Sequence[SuiteRecord]) -> Verdict:
 def report_suite(plan: SuitePlan, journal: Journal[SuiteRecord]) -> SuiteReport:
     """Return what a suite has shown so far."""
     records = journal.records
-    unfinished = unfinished_tests(plan, records)
-    members = [record.to_report(plan.seed) for record in records]
-    members += [SkippedReport(test.name, test.title, "this test has not finished") for test in unfinished]
-    systems = dict.fromkeys(record.system for record in records if record.system)
+    ended = None
+    if unfinished_tests(plan, records):
+        ended = "the suite ended early, or is still running"
     return SuiteReport(
         suite=plan.suite,
         title=plan.title,
-        system=", ".join(systems) or plan.system,
+        system=_name_systems(plan, records),
         verdict=judge_suite(plan, records),
-        ended="the suite ended early, or is still running" if unfinished else None,
+        ended=ended,
         seed=plan.seed,
         replay=plan.replay,
         started=plan.started,
         duration_s=round(sum(record.duration_s for record in records), 3),
-        members=tuple(members),
+        members=_report_tests(plan, records),
         store=str(journal.path.parent),
     )
+
+
+def _report_tests(plan: SuitePlan, records: Sequence[SuiteRecord]) -> tuple[MemberReport, ...]:
+    reports = [record.to_report(plan.seed) for record in records]
+    for test in unfinished_tests(plan, records):
+        reports.append(SkippedReport(test.name, test.title, "this test has not finished"))
+    return tuple(reports)
+
+
+def _name_systems(plan: SuitePlan, records: Sequence[SuiteRecord]) -> str:
+    """Return the systems on which the tests ran, or the planned one if no test has run."""
+    systems = dict.fromkeys(record.system for record in records if record.system)
+    return ", ".join(systems) or plan.system
 
 
 def start_journal(folder: Path, plan: SuitePlan) -> Journal[SuiteRecord]:

@@ -7,6 +7,7 @@ from typing import Final
 
 from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.keepalived import VrrpInstance
 from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.places.as_written.production.client_path import entry_addresses, first_holders
 from outlast._internal.places.as_written.reading.reader import stack_of
@@ -28,21 +29,37 @@ def backup_cut_off(catalog: FailureCatalog) -> FailureMode | UntestedItem | None
 
     An address that follows the primary should stay there. For any other, the downtime is a remaining risk.
     """
-    spec = catalog.spec
-    stack = stack_of(spec)
-    address, _ = entry_addresses(spec)[0]
-    peers = [peer for peer in Deployment.of(stack).vrrp_peers if address in peer.addresses]
+    peers = _find_peers(catalog.spec)
     hosts = {peer.keepalived.host_name for peer in peers}
     if len(hosts) < 2:
         return None
-    hosts.discard(spec.primary().name)
-    if facts_of(spec)["manager"] != "patroni":
-        hosts -= {node.name for node in spec.nodes}
-    if not hosts:
+    backup = _choose_backup(catalog.spec, hosts)
+    if backup is None:
         reason = f"the manager may promote a standby that is cut off; write it as a drill. {_NO_QUORUM}"
         return UntestedItem(_TITLE, reason)
+    return _build_failure(catalog, backup, peers)
+
+
+def _find_peers(spec: ClusterSpec) -> list[VrrpInstance]:
+    """Return the VRRP peers that may hold the clients' address."""
+    address, _ = entry_addresses(spec)[0]
+    return [peer for peer in Deployment.of(stack_of(spec)).vrrp_peers if address in peer.addresses]
+
+
+def _choose_backup(spec: ClusterSpec, hosts: set[str]) -> str | None:
+    """Return a host that can be cut off without causing a promotion, or None."""
+    candidates = hosts - {spec.primary().name}
+    if facts_of(spec)["manager"] != "patroni":
+        candidates -= {node.name for node in spec.nodes}
+    if not candidates:
+        return None
+    address, _ = entry_addresses(spec)[0]
+    backups = candidates.difference(first_holders(spec, stack_of(spec), address))
     # Prefer the last host, because the first standby is usually the synchronous one.
-    backup = max(hosts.difference(first_holders(spec, stack, address)) or hosts)
+    return max(backups or candidates)
+
+
+def _build_failure(catalog: FailureCatalog, backup: str, peers: list[VrrpInstance]) -> FailureMode:
     cut_s = _TAKEOVER_ADVERTS * max(peer.advert_interval_s for peer in peers) + 2 * _SHOWN_S
     cut = step("net_partition", backup, cut_s)
     duration_s = START_S + cut_s + WATCH_S
@@ -60,8 +77,7 @@ def allow_for_split_address(partition: FailureMode, spec: ClusterSpec) -> Failur
     Service cannot become steady while that partition lasts, which is the risk that ``backup_cut_off`` reports. The
     failover, the data and the recovery after the healing are still judged.
     """
-    address, _ = entry_addresses(spec)[0]
-    peers = [peer for peer in Deployment.of(stack_of(spec)).vrrp_peers if address in peer.addresses]
+    peers = _find_peers(spec)
     own = [peer for peer in peers if peer.keepalived.host_name == spec.primary().name]
     if len(peers) > 1 and any(peer.announces_regularly and not peer.follows_primary for peer in own):
         return replace(partition, is_brief=True)
