@@ -26,8 +26,9 @@ from outlast._internal.lab.clusters import lifecycle, lookup
 from outlast._internal.lab.interfaces.base import Cluster, HasServers
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.postgres.soak.log_files import SoakLogs
-from outlast._internal.postgres.soak.plan import SoakTimes
+from outlast._internal.postgres.soak.plan import PACE_A_CLIENT, SoakTimes
 from outlast._internal.postgres.soak.runner import Director
+from outlast._internal.postgres.soak.validation import Validator
 from outlast._internal.results.checkers.base import Verdict
 from outlast._internal.results.history.reading import live_counts
 from outlast._internal.results.history.store import load_run
@@ -155,6 +156,60 @@ async def test_a_tampered_row_is_named_at_the_next_validation(
     assert after[0]["equal"] is False
     assert words in str(after[0]["wrong"])
     assert "FAIL rows_as_acked" in (tmp_path / "logs/summary-report.txt").read_text()
+
+
+async def execute_on_primary(cluster: Cluster, statement: str) -> None:
+    assert isinstance(cluster, HasServers)
+    primary = (await cluster.view()).primary
+    assert primary is not None
+    async with await cluster.connect(primary, database=cluster.spec.database) as connection:
+        await connection.execute(statement.encode())
+
+
+@pytest.mark.parametrize(
+    ("undone_after", "message"), [("_probe_nodes", "row 47"), ("_different", "changed during the comparison")]
+)
+async def test_a_mismatch_that_disappears_fails_the_soak(
+    cluster: Cluster,
+    store: Path,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    undone_after: str,
+    message: str,
+) -> None:
+    reverse = "UPDATE test_data SET test_value = reverse(test_value) WHERE id = 47"
+    step = getattr(Validator, undone_after)
+
+    async def run_step_and_undo(*arguments: object) -> object:
+        result = await step(*arguments)
+        monkeypatch.setattr(Validator, undone_after, step)
+        await execute_on_primary(cluster, reverse)
+        return result
+
+    async def tamper(cluster: Cluster) -> None:
+        await execute_on_primary(cluster, reverse)
+        monkeypatch.setattr(Validator, undone_after, run_step_and_undo)
+
+    outcome = await soaked(cluster, store, tmp_path / "logs", SoakTimes(9, 60, 6), tamper)
+    assert outcome.verdict is Verdict.FAIL
+    assert message in failed(outcome)["validations_unequal"]
+    assert "rows_as_acked" not in failed(outcome)
+
+
+async def test_late_commits_cause_no_mismatch(cluster: Cluster, store: Path, tmp_path: Path) -> None:
+    async def delay_commits(cluster: Cluster) -> None:
+        await execute_on_primary(
+            cluster,
+            "CREATE OR REPLACE FUNCTION delay() RETURNS trigger LANGUAGE plpgsql AS "
+            "'BEGIN PERFORM pg_sleep(random() * 0.03); RETURN NULL; END';"
+            "CREATE TRIGGER delay AFTER INSERT OR UPDATE ON test_data EXECUTE FUNCTION delay()",
+        )
+
+    times = SoakTimes(15, 60, 0.3, pace=4 * PACE_A_CLIENT)
+    outcome = await soaked(cluster, store, tmp_path / "logs", times, delay_commits)
+    soak: Any = outcome.document.notes["soak"]
+    assert len(soak["validations"]) > 20
+    assert all(validation["equal"] for validation in soak["validations"]), failed(outcome)
 
 
 @pytest.mark.slow

@@ -369,28 +369,38 @@ async def test_a_refused_promotion_stays_listed(tmp_path, monkeypatch, virtual_c
     assert "no good candidates" in criteria(Counted(SoakTimes(), 3, [], (), 0, 1.0, ""), [record])[-1].summary
 
 
-@pytest.mark.parametrize(("unseen", "verdict"), [((), "pass"), (("n2: timeout",), "fail")])
-async def test_a_mismatch_stays_listed_and_counts_unless_a_repeat_checks_it(
-    unseen, verdict, monkeypatch, virtual_clock
-):
-    first = replace(EQUAL, wrong=("row 7 is missing",), ill=("n2",))
-    repeat = replace(EQUAL, unseen=unseen)
-    monkeypatch.setattr(Validator, "_probe_nodes", AsyncMock(side_effect=[first, repeat, repeat]))
+async def test_no_repeat_clears_a_mismatch(monkeypatch, virtual_clock):
+    first = replace(EQUAL, wrong=("row 7 is missing",))
+    monkeypatch.setattr(Validator, "_probe_nodes", AsyncMock(side_effect=[first, EQUAL]))
     found = counted(validations=[(20.0, await Validator(Mock(), Mock()).look())])
-    assert found["validations_unequal"].verdict == verdict
+    assert found["validations_unequal"].verdict == "fail"
+
+
+async def test_an_incomplete_comparison_is_repeated_and_stays_listed(monkeypatch, virtual_clock):
+    first = replace(EQUAL, unseen=("n2: timeout",), ill=("n2",))
+    monkeypatch.setattr(Validator, "_probe_nodes", AsyncMock(side_effect=[first, EQUAL]))
+    found = counted(validations=[(20.0, await Validator(Mock(), Mock()).look())])
+    assert found["validations"].value == 1
     assert found["nodes_healthy"].verdict == "fail"
-    assert "row 7 is missing" in found["repeated_steps"].summary
+    assert "n2: timeout" in found["repeated_steps"].summary
 
 
-@pytest.mark.parametrize(("row", "is_ok"), [((7, 7, 1, 9), True), ((7, 7, 9, 1), False)])
-async def test_no_repeat_clears_a_difference_in_immutable_columns(row, is_ok, monkeypatch, virtual_clock):
-    async def probe(validator):
-        return replace(EQUAL, wrong=tuple(await validator._rows_apart("n2", "n1", {})))
+@pytest.mark.parametrize(
+    ("rows", "differs"),
+    [([], False), ([(7, 7, 1, 9, True)], False), ([(7, 7, 1, 9, False)], True), ([(7, 7, 9, 9, True)], True)],
+)
+async def test_lag_explains_only_a_missing_insert_or_update(rows, differs, monkeypatch):
+    monkeypatch.setattr(Validator, "_ask", AsyncMock(side_effect=[[(8, 8)], rows, [(7, 7, 1, 1, False)]]))
+    differences = await Validator(Mock(), Mock())._left_behind("n2", "n1", {"newest": 9, "updated": 9})
+    assert bool(differences) is differs
 
-    sound = [(7, 7, 1, 1)]
-    monkeypatch.setattr(Validator, "_ask", AsyncMock(side_effect=[[row], sound, sound, sound]))
-    monkeypatch.setattr(Validator, "_probe_nodes", probe)
-    assert (await Validator(Mock(), Mock()).look()).ok is is_ok
+
+@pytest.mark.parametrize(("open_updates", "verdict"), [(1, "fail"), (2, "pass")])
+def test_an_update_may_skip_rows_only_while_another_is_running(open_updates, verdict):
+    update = (UPDATE, NONE, Outcome.INFO, 3.0, None)
+    ops = ops_of(inserted(1, 10), inserted(2, 11), update, update)
+    final = FinalRead("n1", 1, 1, s(9), {INSERT + ROWS: np.array(row(1) + row(2, state=1, at_us=6))}, ())
+    assert RowsAsAcked(open_updates=open_updates).check(History(ops, final=final), FAR_NS).verdict == verdict
 
 
 def test_the_summary_shows_actual_roles_instead_of_the_presets() -> None:

@@ -22,7 +22,7 @@ import numpy as np
 from outlast._internal.base.wording import plural
 from outlast._internal.postgres.soak.row_checker import RowsAsAcked
 from outlast._internal.postgres.workloads.soak_rows import INSERT, ROW_FIELDS, ROWS, UPDATE, row_name
-from outlast._internal.results.checkers.values import acked, list_of
+from outlast._internal.results.checkers.values import acked, attempted, list_of
 from outlast._internal.results.history.history import FinalRead, History, NodeContent
 from outlast._internal.results.history.op import I64, NEVER, Ops, Outcome
 from outlast._internal.results.history.reading import read_new
@@ -38,13 +38,15 @@ class Mark:
 
     Attributes:
         newest: The ID of the newest row.
-        updated: The ID of the newest row whose ``operation_type`` column is 'UPDATE'.
+        updated: The ID up to which every row has been updated.
         at_ns: The monotonic time at which the primary was queried.
+        has_skipped_rows: Whether a row beyond ``updated`` had been updated too, which the sums do not cover.
     """
 
     newest: int
     updated: int
     at_ns: int
+    has_skipped_rows: bool = False
 
 
 @dataclass(slots=True)
@@ -82,6 +84,7 @@ class Acked:
         return (
             is_chained
             and not lost
+            and not moment.has_skipped_rows
             and int(upto.sum()) == total
             and _is_sum(self._hashes[0, : moment.newest + 1], fixed)
             and _is_sum(self._hashes[1, : moment.updated + 1], state)
@@ -101,7 +104,8 @@ class Acked:
             return []
         contents = tuple(NodeContent(node, 0, {}, {}) for node in nodes)
         final = FinalRead(nodes[0], 0, 0, moment.at_ns, {INSERT + ROWS: rows}, contents)
-        finding = RowsAsAcked().check(History(ops, final=final), NEVER)
+        open_updates = int((ops.complete_ns[attempted(ops, UPDATE)] > moment.at_ns).sum())
+        finding = RowsAsAcked(open_updates=open_updates).check(History(ops, final=final), NEVER)
         named = {each.details.get("row") for each in finding.evidence}
         said = [each.message for each in finding.evidence] + _lost(ops, rows, named)
         if not said:

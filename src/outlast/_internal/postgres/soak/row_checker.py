@@ -81,10 +81,14 @@ class RowsAsAcked:
     given them all the same update timestamp. Such rows are not anomalies.
 
     A node whose table has the same hash as the primary's is assumed to have the same rows.
+
+    Attributes:
+        open_updates: How many updates may have been running while the rows were read. They skip each other's rows.
     """
 
     workload: str = INSERT
     limit: int = 0
+    open_updates: int = 0
 
     name: ClassVar[str] = "rows_as_acked"
 
@@ -125,7 +129,7 @@ class RowsAsAcked:
         for node, values in held.items():
             rows = primary if node == final.primary else _rows(values)
             nodes = ", ".join(alike or [node]) if node == final.primary else node
-            judged = _Judge(nodes, rows, known, possible, len(unknown))
+            judged = _Judge(nodes, rows, known, possible, len(unknown), self.open_updates)
             found = judged.found(None if node == final.primary else primary)
             counts.update(kind for kind, _ in found)
             evidence += [content for _, content in found]
@@ -188,6 +192,7 @@ class _Judge:
     known: dict[int, _Known]
     possible: set[int]
     unknown_updates: int
+    open_updates: int
 
     def found(self, primary: dict[int, _Row] | None) -> list[tuple[str, Evidence]]:
         """Return the type and evidence of each anomaly.
@@ -246,17 +251,18 @@ class _Judge:
         """Report updated rows that neither an acknowledged nor an indeterminate update explains.
 
         An update picks the oldest unlocked rows that have not been updated yet. So an indeterminate update is not
-        taken to explain a group of rows that are all newer than some row that was never updated.
+        taken to explain a group of rows that are all newer than some unlocked row that was never updated.
 
         Args:
             groups: The IDs of the rows without an acknowledged update, grouped by update timestamp.
         """
         wrong = []
         left = self.unknown_updates
-        oldest = min(
-            (row_id for row_id, row in self.rows.items() if row_id in self.known and not row.updated_us),
-            default=None,
+        waiting = sorted(
+            row_id for row_id, row in self.rows.items() if row_id in self.known and not row.updated_us
         )
+        locked_max = UPDATE_ROWS * max(0, self.open_updates - 1)
+        oldest = min(waiting[locked_max:], default=None)
         for rows in groups:
             if left and len(rows) <= UPDATE_ROWS and (oldest is None or min(rows) < oldest):
                 left -= 1

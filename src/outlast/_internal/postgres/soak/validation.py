@@ -1,14 +1,13 @@
 """Compares every row on every node while the writer is running, using counts and hashes that the servers compute.
 
 Under load, the nodes are never at the same WAL position, so they are compared as of one moment on the primary.
-Two *marks* define that moment: the ID of the newest row, X, and the ID of the newest updated row, U. Rows up to
-U have been updated and will not change again, so all of their columns are compared. For the other rows up to X,
+Two *marks* define that moment: the ID of the newest row, X, and the ID up to which all rows are updated, U. Rows up to
+U will not change again, so all of their columns are compared. For the other rows up to X,
 only the immutable columns are compared. Each node is queried once it has replayed the primary's WAL position at
 that moment, which costs one table scan on each node.
 
-An insert or update whose client was disconnected can still commit below the marks. A difference that this can
-explain is therefore only listed, if a repeat with new marks finds every node right. It cannot explain a damaged page,
-or a row whose immutable columns differ.
+A write that is in progress can still commit below the marks, so the comparison first waits for those writes to end.
+After that, the workload cannot change what is compared. Every difference therefore counts, even if it disappears.
 
 Agreement between the nodes is not enough, because a row that is altered on the primary is altered on all of
 them. Each validation therefore also compares the primary's rows with the writes acknowledged so far (see
@@ -54,10 +53,18 @@ AGAIN_S: Final = 0.5
 NAMED_MAX: Final = 20
 
 _MARKS: Final = (
-    f"SELECT coalesce(max(id), 0), coalesce((SELECT max(id) FROM {TABLE} WHERE operation_type = 'UPDATE'), 0), "
-    f"pg_current_wal_insert_lsn()::text FROM {TABLE}"
+    f"SELECT coalesce(max(id), 0), coalesce((SELECT max(id) FROM {TABLE} WHERE operation_type = 'UPDATE'), 0) "
+    f"FROM {TABLE}"
 )
-_OWN_MARKS: Final = _MARKS.replace("pg_current_wal_insert_lsn()::text", "0")
+_WRITERS: Final = (
+    f"SELECT virtualtransaction FROM pg_locks WHERE relation = '{TABLE}'::regclass AND mode = 'RowExclusiveLock' "
+    "AND database = (SELECT oid FROM pg_database WHERE datname = current_database())"
+)
+"""A writer takes this lock before it draws an ID, and holds it until its commit is visible."""
+_ALL_UPDATED_TO: Final = (
+    f"SELECT least(min(id) - 1, {{updated}}) FROM {TABLE} WHERE operation_type = 'INSERT'"
+)
+_POSITION: Final = "SELECT pg_current_wal_insert_lsn()::text"
 _COUNTS: Final = (
     "SELECT count(*), "
     "count(*) FILTER (WHERE operation_type = 'INSERT' OR (operation_type = 'UPDATE' AND id > {updated})), "
@@ -67,11 +74,10 @@ _COUNTS: Final = (
     f"FROM {TABLE} AS t WHERE id <= {{newest}}"
 )
 _ROWS: Final = (
-    f"SELECT id, {NUMBER_SQL}, {FIXED_HASH}, CASE WHEN id <= {{updated}} THEN {STATE_HASH} ELSE 0 END "
+    f"SELECT id, {NUMBER_SQL}, {FIXED_HASH}, CASE WHEN id <= {{updated}} THEN {STATE_HASH} ELSE 0 END, "
+    "id <= {updated} AND operation_type = 'INSERT' "
     f"FROM {TABLE} AS t WHERE id <= {{newest}}"
 )
-_IMMUTABLE: Final = slice(2)
-"""The columns of ``_ROWS``, after the ID, that no update changes."""
 _WHOLE_ROWS: Final = (
     f"SELECT t.id, {NUMBER_SQL}, {FIXED_HASH}, {STATE_HASH}, {UPDATED_US_SQL} "
     f"FROM {TABLE} AS t WHERE id <= {{newest}} ORDER BY id"
@@ -106,7 +112,7 @@ class Validation:
         ill: The nodes that are unhealthy.
         took_s: The duration of the last attempt, from querying the primary for its newest rows to receiving the
             last node's counts.
-        earlier: What the attempts before the last one saw.
+        earlier: What the attempts before the last one could not compare.
     """
 
     primary: str | None
@@ -134,12 +140,11 @@ class Validation:
 
 
 def _with_repeat(first: Validation, repeat: Validation) -> Validation:
-    """Combine two attempts. An unhealthy node counts, and so does a mismatch that the repeat could not check."""
+    """Combine two attempts. A node that was unhealthy in either of them counts."""
     return replace(
         repeat,
-        wrong=repeat.wrong if repeat.is_compared else first.wrong,
         ill=tuple(dict.fromkeys((*first.ill, *repeat.ill))),
-        earlier=tuple(dict.fromkeys((*first.earlier, *first.wrong, *first.unseen))),
+        earlier=tuple(dict.fromkeys((*first.earlier, *first.unseen))),
     )
 
 
@@ -165,17 +170,15 @@ class Validator:
     cluster: Cluster
     acked: Acked
     _connections: dict[str, Connection] = field(default_factory=dict)
-    _has_seen_damage: bool = False
 
     async def look(self) -> Validation:
-        """Validate the nodes, and make up to ``TRIES`` attempts unless one finds damaged data.
+        """Validate the nodes, and make up to ``TRIES`` attempts until one is conclusive.
 
         Every query has a timeout.
         """
-        self._has_seen_damage = False
         validation = await self._probe_nodes()
         for _ in range(TRIES - 1):
-            if validation.ok or self._has_seen_damage:
+            if validation.is_compared:
                 break
             await asyncio.sleep(AGAIN_S)
             validation = _with_repeat(validation, await self._probe_nodes())
@@ -193,13 +196,14 @@ class Validator:
             return replace(nothing, unseen=(f"cannot compare the nodes: {view.missing}",))
         start = now_ns()
         try:
-            marks = await self._ask(view.primary, _MARKS)
+            moment = await self._settle_marks(view.primary)
+            ((position,),) = await self._ask(view.primary, _POSITION)
         except (psycopg.Error, OSError, TimeoutError) as error:
             return replace(
-                nothing, unseen=(f"cannot read the WAL position of {view.primary}: {_words(error)}",)
+                nothing, unseen=(f"cannot start the comparison on {view.primary}: {_words(error)}",)
             )
-        newest, updated, lsn = int(marks[0][0]), int(marks[0][1]), parse_lsn(marks[0][2])
-        place = {"newest": newest, "updated": updated}
+        lsn = parse_lsn(position)
+        place = {"newest": moment.newest, "updated": moment.updated}
         answers = await asyncio.gather(
             *(self._counts(name, view.primary, lsn, place) for name in names), return_exceptions=True
         )
@@ -210,7 +214,6 @@ class Validator:
         for name, answer in zip(names, answers, strict=True):
             nodes[name] = answer if isinstance(answer, Counts) else None
             if isinstance(answer, psycopg.errors.DataCorrupted):
-                self._has_seen_damage = True
                 wrong.append(await self._trouble(name, view.primary, answer))
                 wrong += await self._in_damage(name, view.primary, place)
             elif isinstance(answer, BaseException):
@@ -218,7 +221,7 @@ class Validator:
             if isinstance(answer, TimeoutError):
                 wrong += await self._left_behind(name, view.primary, place)
         wrong += await self._different(view.primary, nodes, place)
-        altered, blind = await self._not_as_acked(view.primary, nodes, Mark(newest, updated, start))
+        altered, blind = await self._not_as_acked(view.primary, nodes, moment)
         return replace(
             nothing,
             nodes=nodes,
@@ -226,6 +229,25 @@ class Validator:
             unseen=(*unseen, *blind),
             took_s=took_s,
         )
+
+    async def _settle_marks(self, primary: str) -> Mark:
+        """Return marks below which the workload can no longer change what is compared."""
+        start_ns = now_ns()
+        ((newest, newest_updated),) = await self._ask(primary, _MARKS)
+        await self._wait_for_writers(primary)
+        # An update skips locked and uncommitted rows. A later update takes them, so the mark must stay below them.
+        ((updated,),) = await self._ask(primary, _at(_ALL_UPDATED_TO, {"updated": newest_updated}))
+        return Mark(newest, updated, start_ns, has_skipped_rows=updated < newest_updated)
+
+    async def _wait_for_writers(self, primary: str) -> None:
+        """Wait for the end of the transactions that are writing to the table now. Raises TimeoutError."""
+        deadline = scaled_deadline_ns(CATCH_UP_S)
+        writers = set(await self._ask(primary, _WRITERS))
+        while writers:
+            if now_ns() > deadline:
+                raise TimeoutError(f"a write to {TABLE} did not end within {CATCH_UP_S:g} s")
+            await asyncio.sleep(POLL_S)
+            writers.intersection_update(await self._ask(primary, _WRITERS))
 
     async def _not_as_acked(
         self, primary: str, nodes: Mapping[str, Counts | None], moment: Mark
@@ -248,7 +270,10 @@ class Validator:
                 return [], []
             rows = await self._ask(node, _at(_WHOLE_ROWS, {"newest": moment.newest}))
             values = np.array(rows, dtype=np.int64).ravel()
-            return await asyncio.to_thread(self.acked.judge, moment, alike, values), []
+            differences = await asyncio.to_thread(self.acked.judge, moment, alike, values)
+            if not differences and not _has_same_sums(rows, held, moment):
+                differences = [f"committed rows on {node} changed during the comparison"]
+            return differences, []
         except (psycopg.Error, OSError, TimeoutError, HistoryError) as error:
             return [], [f"cannot compare {node} with the committed writes: {_words(error)}"]
 
@@ -292,12 +317,9 @@ class Validator:
     async def _left_behind(self, name: str, primary: str, place: Mapping[str, int]) -> list[str]:
         """Describe how a lagging node's rows differ from the primary's. Rows that it has yet to replay are ignored."""
         try:
-            ((newest, updated, _),) = await self._ask(name, _OWN_MARKS)
-            upto = {
-                "newest": min(int(newest), place["newest"]),
-                "updated": min(int(updated), place["updated"]),
-            }
-            return await self._rows_apart(name, primary, upto)
+            ((newest, newest_updated),) = await self._ask(name, _MARKS)
+            upto = {"newest": min(newest, place["newest"]), "updated": min(newest_updated, place["updated"])}
+            return await self._rows_apart(name, primary, upto, is_lagging=True)
         except (psycopg.Error, OSError, TimeoutError):
             return []  # The lag has already been reported.
 
@@ -311,13 +333,15 @@ class Validator:
         finally:
             await self._drop(name)  # Later queries must not ignore checksum failures.
 
-    async def _rows_apart(self, name: str, like: str, place: Mapping[str, int]) -> list[str]:
+    async def _rows_apart(
+        self, name: str, like: str, place: Mapping[str, int], *, is_lagging: bool = False
+    ) -> list[str]:
         mine, theirs = [
             {row[0]: row[1:] for row in await self._ask(node, _at(_ROWS, place))} for node in (name, like)
         ]
         ids = sorted(key for key in mine.keys() | theirs.keys() if mine.get(key) != theirs.get(key))
-        if any(mine[key][_IMMUTABLE] != theirs[key][_IMMUTABLE] for key in mine.keys() & theirs.keys()):
-            self._has_seen_damage = True
+        if is_lagging:
+            ids = [key for key in ids if not _may_be_lag(mine.get(key), theirs.get(key))]
         said = [_row_words(key, name, like, mine, theirs) for key in ids[:NAMED_MAX]]
         return said + ([f"and {len(ids) - NAMED_MAX} more rows on {name}"] if len(ids) > NAMED_MAX else [])
 
@@ -365,6 +389,27 @@ class Validator:
         if connection is not None:
             with contextlib.suppress(psycopg.Error, OSError):
                 await connection.close()
+
+
+def _has_same_sums(rows: Iterable[tuple[int, ...]], counts: Counts, moment: Mark) -> bool:
+    """Return whether the result of ``_WHOLE_ROWS`` has the hashes that were summed earlier."""
+    fixed_sum = 0
+    state_sum = 0
+    for row_id, _number, fixed, state, _updated_us in rows:
+        fixed_sum += fixed
+        if row_id <= moment.updated:
+            state_sum += state
+    return fixed_sum == int(counts.fixed) and state_sum == int(counts.state)
+
+
+def _may_be_lag(row: tuple[int, ...] | None, on_primary: tuple[int, ...] | None) -> bool:
+    """Return whether a row of ``_ROWS`` only lacks its insert or its update. Clients do not commit in ID order."""
+    if row is None:
+        return True
+    if on_primary is None:
+        return False
+    number, fixed, _state, lacks_update = row
+    return bool(lacks_update) and (number, fixed) == on_primary[:2]
 
 
 def _at(query: str, place: Mapping[str, int]) -> str:
