@@ -1,4 +1,7 @@
-"""Lists and resets the TCP connections of a network namespace. Sources: sock_diag(7), linux/inet_diag.h."""
+"""Lists the sockets of a network namespace, and resets its TCP connections.
+
+Sources: sock_diag(7), linux/inet_diag.h.
+"""
 
 from __future__ import annotations
 
@@ -6,6 +9,7 @@ import errno
 import ipaddress
 import socket
 import struct
+from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
@@ -19,9 +23,23 @@ _NLMSG_DONE: Final = 3
 _ESTABLISHED: Final = 1 << 1
 _REQUEST: Final = struct.Struct("=BBBxI")  # family, protocol, extensions, states
 _SOCKET_BYTES: Final = 48  # struct inet_diag_sockid
-_ID_PLACE: Final = HEADER.size + 4
+_ID_PLACE: Final = 4
 _RECEIVE_BYTES: Final = 256 * 1024
 _MAPPED: Final = b"\0" * 10 + b"\xff\xff"
+_LISTENING: Final = 10
+_ANY_STATE: Final = 0xFFFFFFFF
+_SHOW_FILE: Final = 2
+_FILE_ATTRIBUTE: Final = 1
+_UNIX_REQUEST: Final = struct.Struct("=B3xI4xI8x")  # family, states, attributes to show
+_UNIX_REPLY: Final = struct.Struct("=xBB15xHII")  # type, state, first attribute, inode, device
+
+
+@dataclass(frozen=True, slots=True)
+class SocketFile:
+    """A Unix socket's file: its file system's device as "major:minor", and the low 32 bits of its inode number."""
+
+    device: str
+    inode: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,30 +86,43 @@ def destroy(connection: TcpConnection) -> bool:
     return True
 
 
-def _listed(netlink: Netlink, family: int) -> list[TcpConnection]:
-    connections: list[TcpConnection] = []
+def served_files() -> set[SocketFile]:
+    """Return the files at which this network namespace's Unix sockets accept connections or datagrams."""
+    files = set()
+    with Netlink(_NETLINK_SOCK_DIAG) as netlink:
+        body = _UNIX_REQUEST.pack(socket.AF_UNIX, _ANY_STATE, _SHOW_FILE)
+        netlink.socket.send(_message(_SOCK_DIAG_BY_FAMILY, _NLM_F_DUMP, body))
+        for reply in _replies(netlink, "Unix sockets"):
+            if len(reply) < _UNIX_REPLY.size:
+                continue
+            kind, state, attribute, inode, device = _UNIX_REPLY.unpack_from(reply)
+            if attribute == _FILE_ATTRIBUTE and (state == _LISTENING or kind == socket.SOCK_DGRAM):
+                major, minor = divmod(device, 1 << 20)
+                files.add(SocketFile(f"{major}:{minor}", inode))
+    return files
+
+
+def _listed(netlink: Netlink, family: int) -> Iterator[TcpConnection]:
+    for reply in _replies(netlink, "TCP connections"):
+        handle = reply[_ID_PLACE : _ID_PLACE + _SOCKET_BYTES]
+        port, peer_port = struct.unpack_from(">HH", handle)
+        address = _address(handle[4:20], family)
+        peer = _address(handle[20:36], family)
+        yield TcpConnection(address, port, peer, peer_port, family, handle)
+
+
+def _replies(netlink: Netlink, subject: str) -> Iterator[bytes]:
     while True:
         raw = netlink.socket.recv(_RECEIVE_BYTES)
         place = 0
         while place + HEADER.size <= len(raw):
             length, kind, _flags, _sequence, _port = HEADER.unpack_from(raw, place)
             if kind == _NLMSG_DONE:
-                return connections
+                return
             if kind == NLMSG_ERROR:
                 code = -struct.unpack_from("=i", raw, place + HEADER.size)[0]
-                raise OSError(code, "the kernel refused to list TCP connections")
-            handle = raw[place + _ID_PLACE : place + _ID_PLACE + _SOCKET_BYTES]
-            port, peer_port = struct.unpack_from(">HH", handle)
-            connections.append(
-                TcpConnection(
-                    _address(handle[4:20], family),
-                    port,
-                    _address(handle[20:36], family),
-                    peer_port,
-                    family,
-                    handle,
-                )
-            )
+                raise OSError(code, f"the kernel refused to list {subject}")
+            yield raw[place + HEADER.size : place + length]
             place += (length + 3) & ~3
 
 

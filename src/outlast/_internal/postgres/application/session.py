@@ -154,6 +154,8 @@ class ProgramSession:
             self._name.follow(primary)
         else:
             http_start.check_ports_free(self._settings.http)
+        if not isinstance(self._cluster, ConfinesLoad):
+            outside_sockets.require_blocking(self._host.folder)
         if self._settings.setup:
             await self._set_up()
         await sql_checks.check_queries(self._cluster, primary, self._config.workload, self._settings)
@@ -163,14 +165,8 @@ class ProgramSession:
             self._activity.control = self._control
             self._activity.start()
             self._printed.start(self._log, self._drain_file.with_suffix(worker.RESPONSES_SUFFIX))
-        await self._list_outside_sockets()
-
-    async def _list_outside_sockets(self) -> None:
-        if not isinstance(self._cluster, ConfinesLoad):
-            await asyncio.to_thread(outside_sockets.list_for, self._host.folder, self._cluster.lab.runtime)
 
     async def _set_up(self) -> None:
-        await self._list_outside_sockets()
         path = self._host.folder / f"{self._config.name}.json"
         self._config.write(path)
         argv = [sys.executable, "-m", worker.__name__, str(path), "--setup"]

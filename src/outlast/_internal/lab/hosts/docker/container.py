@@ -162,7 +162,7 @@ async def make(plan: ContainerPlan) -> str:
                 mounts=mounts((plan.folder, runs_folder(), *plan.writable), visible, plan.followed),
                 tmpfs={"/run": "mode=0755,exec", "/tmp": "mode=1777,exec"},
                 shm_size="1g",
-                cap_add=["NET_ADMIN"],
+                cap_add=["NET_ADMIN", "SYS_PTRACE"],  # socket_guard reads addresses from a program's memory
                 # PostgreSQL refuses to run as root, so it runs as another user in its own user namespace. Docker's
                 # default seccomp profile forbids creating a user namespace.
                 security_opt=["seccomp=unconfined"],

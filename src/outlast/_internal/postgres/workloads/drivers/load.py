@@ -96,7 +96,7 @@ async def driver_configs(
             f"none of the drivers can run on this machine: {'; '.join(dict.fromkeys(lacks))}"
         )
     if OWN in setups and not isinstance(cluster, ConfinesLoad):
-        await asyncio.to_thread(outside_sockets.list_for, host.folder, cluster.lab.runtime)
+        outside_sockets.require_blocking(host.folder)
     return configs
 
 
