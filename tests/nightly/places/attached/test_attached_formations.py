@@ -88,6 +88,30 @@ async def check_dump_is_kept(host: Host) -> None:
     await shell(host, f"rm {dump}")
 
 
+async def check_without_shell(host: Host, document: dict) -> None:
+    """A superuser lists backup_directory through SQL. Any other user is refused, or must consent."""
+    file, primary = host.folder / "sales.yaml", "host=127.0.0.1 port=5003 user=postgres"
+    dry_run = ("drill", "switchover", "--lab=sales", "--dry-run")
+    await run_outlast(host, "attach", write_json(file, document), "--allow=load")
+    empty = await run_outlast(host, *dry_run)
+    assert empty.code == 0 and "backup_directory" not in empty.err, empty
+
+    data = await psql(host, primary, "SHOW data_directory")
+    number = await psql(host, MONITOR, "SELECT nodeid FROM pgautofailover.node WHERE nodename = 'b2'")
+    directory = f"{data}/../backup/node_{number}"
+    await shell(host, f"mkdir -p {directory}; chown --reference={data} {directory}; touch {directory}/.dump")
+    refused = await run_outlast(host, "switchover", "--lab=sales")
+    assert refused.code != 0 and ".dump" in refused.err, refused
+    await shell(host, f"rm {directory}/.dump")
+
+    await psql(host, primary, "CREATE USER app IN ROLE pg_monitor; GRANT CREATE ON DATABASE postgres TO app")
+    await run_outlast(host, "attach", write_json(file, document | {"user": "app"}), "--allow=load")
+    refused = await run_outlast(host, "drill", "switchover", "--lab=sales")
+    assert refused.code != 0 and "--allow side-effects" in " ".join(refused.err.split()), refused
+    await run_outlast(host, "attach", str(file), "--allow=load,side-effects")
+    assert (await run_outlast(host, *dry_run)).code == 0
+
+
 async def test_only_the_formation_of_the_attached_nodes_is_read_and_switched_over() -> None:
     async with bare_hosts("formations", {"db": "10.77.0.11"}) as (host,):
         await set_up(host)
@@ -102,6 +126,7 @@ async def test_only_the_formation_of_the_attached_nodes_is_read_and_switched_ove
         file = host.folder / "sales.yaml"
         written = yaml.safe_load(file.read_text()) | {"allow": ["switchover", "faults=process_pause"]}
         assert written["scope"] == "sales/0"
+        await check_without_shell(host, written)
 
         await run_outlast(host, "attach", write_json(file, written | {"scope": "default/0"}))
         refused = await run_outlast(host, "switchover", "--lab=sales")

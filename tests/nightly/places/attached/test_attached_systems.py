@@ -61,7 +61,7 @@ async def test_pg_auto_failover_is_found_by_its_monitor_which_moves_the_primary(
             f"host={settings.monitor(spec).address} user={settings.MONITOR_USER} dbname=pg_auto_failover"
         )
         node = f"host={spec.nodes[0].address} user={spec.user} dbname={spec.database}"
-        found = await outlast_on(laptop, "attach", monitor, node, "--allow", "load,switchover")
+        found = await outlast_on(laptop, "attach", monitor, node, "--allow", "load,switchover,side-effects")
         assert (found["manager"], set(found["nodes"])) == (
             "pg_auto_failover",
             {node.name for node in spec.nodes},

@@ -1,6 +1,7 @@
 """What a workload would reach on real servers, and whether their consumers still stream."""
 
 import asyncio
+import contextlib
 import os
 import re
 import signal
@@ -9,12 +10,14 @@ from pathlib import Path
 
 import psycopg
 import pytest
+import skips
 from plain_servers import plain_servers
 from program import outlast
-from strangers import write_json
+from strangers import BIN, write_json
 from waiting import until
 
 from outlast._internal.base.clock import now_ns
+from outlast._internal.base.errors import ClusterError
 from outlast._internal.lab.clusters import lookup
 from outlast._internal.places.attached import consumer_warnings
 from outlast._internal.postgres.servers.timeline_marks import TIMELINE_TABLE
@@ -22,6 +25,8 @@ from outlast._internal.postgres.servers.timeline_marks import TIMELINE_TABLE
 pytestmark = [pytest.mark.lab, pytest.mark.xdist_group("side-effects")]
 
 UPGRADING = Path(__file__).parents[4] / "docs" / "upgrading.md"
+OTHER_PLUGIN = "$libdir/pgoutput"
+"""The bundled server has only pgoutput. Under this name, Outlast takes it for another plugin."""
 AUDIT = (
     "CREATE TABLE audit (tag text)",
     "CREATE FUNCTION audit() RETURNS event_trigger LANGUAGE plpgsql SECURITY DEFINER "
@@ -36,6 +41,11 @@ def servers(tmp_path):
         running.settle()
         yield running
         outlast("detach", "shop")
+
+
+@pytest.fixture
+def debians_build(monkeypatch):
+    monkeypatch.setenv("OUTLAST_POSTGRESQL", Path(BIN).parent.name)
 
 
 def attach(servers, *allow, nodes=("db1", "db2"), **keys):
@@ -216,12 +226,73 @@ def test_a_consumer_that_hangs_does_not_count_as_streaming(servers, user):
         os.kill(worker, signal.SIGCONT)
 
 
-def test_a_publication_that_appears_during_a_run_ends_it(servers):
-    attach(servers)
+@contextlib.contextmanager
+def aborted_load(servers, cause, workload="append"):
+    """Run the block while a workload writes, and expect the run to be aborted and cleaned up."""
+    writes = "SELECT 1 FROM pg_stat_activity WHERE application_name = 'outlast_load' AND query ~ 'INSERT|UPDATE|COMMIT'"
     with ThreadPoolExecutor() as pool:
-        load = pool.submit(outlast, "load", "append", "--lab", "shop", "--duration", "60", "--rate", "20/s")
-        until(
-            lambda: servers.sql("SELECT 1 FROM pg_tables WHERE schemaname = 'outlast_load'"), "the workload"
+        load = pool.submit(outlast, "load", workload, "--lab", "shop", "--duration", "30", "--rate", "500/s")
+        until(lambda: load.done() or servers.sql(writes), "the workload")
+        yield
+    done = load.result()
+    assert done.code == 2 and cause in " ".join(done.err.split()), done
+    assert servers.sql("SELECT to_regnamespace('outlast_load')") == [(None,)]
+
+
+@pytest.mark.parametrize(
+    "tables", ["ALL TABLES", "TABLE outlast_load.outlast_append", "TABLES IN SCHEMA outlast_load"]
+)
+def test_a_publication_that_appears_during_a_run_ends_it_and_sends_nothing(servers, tables):
+    attach(servers, "side-effects")
+    with aborted_load(servers, "publication"):
+        servers.sql(
+            f"CREATE PUBLICATION late FOR {tables}",
+            "SELECT pg_create_logical_replication_slot('late', 'pgoutput')",
         )
-        servers.sql("CREATE PUBLICATION late FOR ALL TABLES")
-    assert load.result().code == 2 and "the publication late" in " ".join(load.result().err.split())
+    options = "'proto_version', '1', 'publication_names', 'late'"
+    changes = f"pg_logical_slot_get_binary_changes('late', NULL, NULL, {options})"
+    assert servers.sql(f"SELECT count(*) FROM {changes} WHERE chr(get_byte(data, 0)) = 'I'") == [(0,)]
+
+
+@skips.unless(None if Path(BIN, "../lib/test_decoding.so").exists() else "Debian's PostgreSQL")
+@pytest.mark.usefixtures("debians_build")
+@pytest.mark.parametrize(("user", "workload"), [("postgres", "append"), ("app", "bank")])
+def test_a_slot_that_appears_during_a_run_decodes_only_the_users_rows(servers, user, workload):
+    attach(servers, user=user)
+    with aborted_load(servers, "the logical slot late", workload):
+        servers.sql("SELECT pg_create_logical_replication_slot('late', 'test_decoding')")
+    changes = (
+        "SELECT data FROM pg_logical_slot_get_changes('late', NULL, NULL) WHERE data !~ '^(BEGIN|COMMIT)'"
+    )
+    assert servers.sql("INSERT INTO orders VALUES (1)", changes) == [
+        ("table public.orders: INSERT: id[integer]:1",)
+    ]
+
+
+def test_writes_that_a_brief_slot_has_blocked_are_not_downtime(servers):
+    attach(servers)
+    with aborted_load(servers, "not a failure of the cluster"):
+        servers.sql(
+            f"SELECT pg_create_logical_replication_slot('brief', '{OTHER_PLUGIN}', true)",
+            "SELECT pg_sleep(0.3)",
+        )
+
+
+def test_a_slot_that_appears_on_a_standby_ends_the_run(servers):
+    attach(servers)
+    create = f"SELECT pg_create_logical_replication_slot('late', '{OTHER_PLUGIN}')"
+    with aborted_load(servers, "the logical slot late"), ThreadPoolExecutor() as pool:
+        creation = pool.submit(servers.sql, create, node="db2")
+        until(lambda: servers.sql("SELECT pg_log_standby_snapshot()") and creation.done(), "the slot")
+        creation.result()
+
+
+async def test_the_tours_markers_are_written_only_until_a_slot_appears(servers):
+    cluster = attach(servers)
+    await cluster.prepare_load()
+    servers.sql("SET ROLE outlast_load", "CREATE TABLE outlast_load.outlast_append ()")
+    markers = cluster.markers()
+    await markers.write("db1")
+    servers.sql(f"SELECT pg_create_logical_replication_slot('late', '{OTHER_PLUGIN}')")
+    with pytest.raises(ClusterError, match="rolled back its own write"):
+        await markers.write("db1")

@@ -87,6 +87,10 @@ class AttachedServers(FeaturedServers):
         self.credentials = Credentials({}, Path(os.devnull))
         self.model = OutageModel(attached.outage_s, f"the outage_s setting of {attached.name}")
         self.has_schema = False
+        self.has_write_guard = False
+        """Whether the workload's schema has the trigger of ``write_guard``."""
+        self.empty_backup_nodes: set[str] = set()
+        """The nodes on which this command has last seen pg_autoctl's backup_directory empty."""
         self._reply_watches: dict[int, consumers.ReplyWatch] = {}
         self.consumers_before_schema: Sequence[FeatureState] = ()
         """The consumers that streamed before the workload's schema was created, which alone can stop one."""
@@ -254,9 +258,10 @@ class AttachedServers(FeaturedServers):
             if view.primary is None:
                 raise ClusterError("no node accepts writes")
             names = [node.name for node in view.nodes if node.state != "unreachable"]
-        return {name: await self._query_node(name, query) for name in names}
+        return {name: await self.survey_node(name, query) for name in names}
 
-    async def _query_node(self, node: str, query: str) -> list[tuple[Any, ...]]:
+    async def survey_node(self, node: str, query: str) -> list[tuple[Any, ...]]:
+        """Run a query on one node, and return its rows. Raises ClusterError."""
         timeout_s = scaled(LOOK_TIMEOUT_S)
         try:
             async with await self.connect(node, timeout_s=timeout_s) as connection:

@@ -13,7 +13,7 @@ from functools import cache
 from typing import Final
 
 from outlast._internal.base.config.importers.base import Source
-from outlast._internal.base.errors import HostError, UnavailableError
+from outlast._internal.base.errors import ClusterError, HostError, UnavailableError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.deployment.backup_directory import BACKUP_DIRECTORY, CHECK_FIRST
 from outlast._internal.deployment.facts.backup_content import list_backup_directories
@@ -24,13 +24,20 @@ from outlast._internal.deployment.formats.pg_autoctl import read_autoctl_config
 from outlast._internal.deployment.remote import ask
 from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis
 from outlast._internal.lab.hosts.attached.transport import MachineAccess
+from outlast._internal.places.attached.backup_by_sql import list_backup_directory
 from outlast._internal.places.attached.cluster import AttachedServers
 from outlast._internal.places.attached.managers import NO_MANAGER
+from outlast._internal.places.attached.spec import SIDE_EFFECTS
 
 _LOG: Final = logging.getLogger("outlast.plugins.attached")
 _TIMEOUT_S: Final = 20.0
 _SUBJECT: Final = "pg_autoctl's backup_directory"
 _GIVE_ACCESS: Final = "check the via and sudo settings in the cluster file"
+_CHECK_YOURSELF: Final = (
+    f"on each of these nodes, run `pg_autoctl config get {BACKUP_DIRECTORY} --pgdata PGDATA`, and move any files out "
+    f"of that directory. Then add --allow {SIDE_EFFECTS} to outlast attach. Or let Outlast check it: give each node "
+    "a working via in the cluster file, or connect as a superuser"
+)
 _CONFIGS: Final = r"""
 configs_in() {
   find -L "$1/pg_autoctl" -name pg_autoctl.cfg | while IFS= read -r file; do
@@ -57,7 +64,7 @@ class EmptiedDirectories:
     Attributes:
         content: For each node, the first names in each such directory of its machine.
         unreadable: For each node whose machine answered but could not be checked, the reasons.
-        unreached: For each node whose machine was not reached, the reasons.
+        unreached: For each node that neither a shell nor SQL could check, the reasons.
     """
 
     content: dict[str, dict[str, list[str]]] = field(default_factory=dict)
@@ -73,9 +80,13 @@ class EmptiedDirectories:
 
     def gaps(self) -> list[Diagnosis]:
         """Return the lines of ``outlast doctor`` about the nodes that were not checked."""
+        kinds = (
+            (CheckState.UNSEEN, self.unreadable, _GIVE_ACCESS),
+            (CheckState.NOTE, self.unreached, _CHECK_YOURSELF),
+        )
         return [
-            Diagnosis("backup_directory", state, f"not checked: {unobserved_line(reasons)}", _GIVE_ACCESS)
-            for state, reasons in ((CheckState.UNSEEN, self.unreadable), (CheckState.NOTE, self.unreached))
+            Diagnosis("backup_directory", state, f"not checked: {unobserved_line(reasons)}", advice)
+            for state, reasons, advice in kinds
             if reasons
         ]
 
@@ -89,22 +100,30 @@ class WouldEraseError(UnavailableError):
 
 
 async def refuse_erasing(cluster: AttachedServers) -> None:
-    """Raise WouldEraseError unless the directories are empty. Only warn of a machine that cannot be reached.
+    """Raise WouldEraseError unless the directories are empty. A node that cannot be checked needs consent.
 
-    Nothing is checked during a fault, because a machine may then hang. The check before that fault stands.
+    Nothing is checked during a fault, because a machine may then hang. The check before that fault stands. It also
+    stands for a node that has not come back yet.
     """
     if cluster.machines.broken:
         return
     found = await survey_directories(cluster)
     if problems := found.problems():
+        cluster.empty_backup_nodes.clear()
         summaries = "; ".join(problem.text("summary") for problem in problems)
         message = f"a fault or a switchover could erase your files: {summaries}"
         raise WouldEraseError(message, f"{problems[0].text('consequence')} {problems[0].text('correction')}")
     if found.unreadable:
         reasons = unobserved_line(found.unreadable)
         raise WouldEraseError(f"cannot check {_SUBJECT}, which a fault could erase: {reasons}", _GIVE_ACCESS)
-    if found.unreached:
-        _warn_once(cluster.attached.name, unobserved_line(found.unreached))
+    cluster.empty_backup_nodes.update(found.content)
+    if found.unreached.keys() <= cluster.empty_backup_nodes:
+        return
+    reasons = unobserved_line(found.unreached)
+    if not cluster.attached.allows(SIDE_EFFECTS) and not cluster.is_scratch_copy:
+        message = f"cannot check {_SUBJECT}, which a fault or a switchover could erase: {reasons}"
+        raise WouldEraseError(message, _CHECK_YOURSELF)
+    _warn_once(cluster.attached.name, reasons)
 
 
 @cache
@@ -135,7 +154,17 @@ async def survey_directories(cluster: AttachedServers) -> EmptiedDirectories:
     await asyncio.gather(*(inspect(node.name) for node in attached.nodes))
     if not is_expected and not found.content:
         found.unreached.clear()
+    await asyncio.gather(*(_inspect_by_sql(cluster, node, found) for node in found.unreached))
     return found
+
+
+async def _inspect_by_sql(cluster: AttachedServers, node: str, found: EmptiedDirectories) -> None:
+    try:
+        found.content[node] = await list_backup_directory(cluster, node)
+    except ClusterError as error:
+        found.unreached[node].append(error.message)
+    else:
+        del found.unreached[node]
 
 
 async def _inspect(access: MachineAccess, node: str, found: EmptiedDirectories, *, is_expected: bool) -> None:

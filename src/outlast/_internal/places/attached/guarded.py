@@ -21,6 +21,7 @@ from outlast._internal.base.errors import ClusterError, HostError
 from outlast._internal.lab.hosts.base import Host, Lab, ProcessInfo
 from outlast._internal.lab.interfaces.base import ClusterView
 from outlast._internal.lab.interfaces.wait import wait_for_successor
+from outlast._internal.places.attached import write_guard
 from outlast._internal.places.attached.cluster import AttachedServers
 from outlast._internal.places.attached.managers import MOVE_TIMEOUT_S, PrimaryManager
 from outlast._internal.places.attached.markers import GuardedMarkers
@@ -163,6 +164,10 @@ class AttachedCluster(AttachedServers):
         session.require_confined(self, workloads)
         if workloads:
             self._node_names = await session.node_names(self)
+
+    def guarded_setup(self, statements: Sequence[str]) -> Sequence[str]:
+        """Return a workload's setup, changed so that no new logical consumer receives the rows of its tables."""
+        return write_guard.guarded_setup(statements) if self.has_write_guard else statements
 
     def client_host(self, name: str) -> Host:
         """Return the host on which clients run, which is this machine."""

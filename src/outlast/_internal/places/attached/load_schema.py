@@ -15,6 +15,7 @@ from typing import Any, Final
 from psycopg import sql
 
 from outlast._internal.base.errors import UnavailableError
+from outlast._internal.places.attached import write_guard
 from outlast._internal.places.attached.spec import LOAD_NAME
 from outlast._internal.postgres.servers.timeline_marks import SEES_REPLICATION, TIMELINE_TABLE
 from outlast._internal.postgres.servers.views import Connection
@@ -100,6 +101,7 @@ async def drop(primary: Connection) -> list[str]:
         elif ours:
             if tables := ", ".join(name for (name,) in await _rows(primary, _TABLES)):
                 await primary.execute(f"DROP TABLE {tables} RESTRICT")
+            await primary.execute(write_guard.DROP)
             await primary.execute(f"DROP SCHEMA {LOAD_NAME} RESTRICT")
     return [f"{kind} {LOAD_NAME}" for kind in ours]
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import AsyncIterator
 
+from outlast._internal.places.attached import write_guard
 from outlast._internal.places.attached.cluster import AttachedServers
 from outlast._internal.postgres.servers.markers import TableMarkers
 
@@ -28,3 +29,7 @@ class GuardedMarkers(TableMarkers):
     async def disconnect_lagging(self, primary: str, marker: int, *, only_synchronous: bool = True) -> None:
         if self._cluster.attached.allows("faults=backend_terminate"):
             await super().disconnect_lagging(primary, marker, only_synchronous=only_synchronous)
+
+    def _table_sql(self, schema: str) -> str:
+        create = super()._table_sql(schema)
+        return f"{create}; {write_guard.GUARD_TABLES}" if self._cluster.has_write_guard else create

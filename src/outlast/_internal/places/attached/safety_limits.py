@@ -112,7 +112,9 @@ def limited(drill: DrillSpec, attached: AttachedSpec, cluster: Cluster | None = 
 async def enforce_limits(cluster: AttachedServers, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
     """Await ``work``. If a limit is exceeded, cancel it, wait for its cleanup, and raise AbortedError."""
     began_ns = now_ns()
-    watches = _watch(cluster, recordings), _watch_tunnels(cluster, began_ns), _watch_side_effects(cluster)
+    nodes = [node.name for node in cluster.spec.nodes]
+    watches = [_watch(cluster, recordings), _watch_tunnels(cluster, began_ns)]
+    watches += [_watch_side_effects(cluster, node) for node in nodes]
     tasks = [asyncio.create_task(coroutine) for coroutine in (work, *watches)]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
@@ -120,17 +122,20 @@ async def enforce_limits(cluster: AttachedServers, recordings: Path, work: Corou
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
+    if cluster.has_write_guard:
+        await abort_on_side_effects(cluster, nodes)  # first, because blocked writes cause other errors
     for task in done:
         task.result()
     _check_tunnels(cluster, began_ns)
     await _sample(cluster, recordings)  # a server may have restarted since the last sample
-    await abort_on_side_effects(cluster)
+    await abort_on_side_effects(cluster, nodes)
 
 
-async def _watch_side_effects(cluster: AttachedServers) -> None:
+async def _watch_side_effects(cluster: AttachedServers, node: str) -> None:
+    """Keep checking one node, so that a node that hangs does not delay the check of another."""
     while True:
-        await asyncio.sleep(_SURVEY_EVERY_S)
-        await abort_on_side_effects(cluster)
+        await asyncio.sleep(EVERY_S if cluster.has_write_guard else _SURVEY_EVERY_S)
+        await abort_on_side_effects(cluster, [node])
 
 
 async def _watch_tunnels(cluster: AttachedServers, since_ns: int) -> None:

@@ -30,7 +30,7 @@ from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.places.attached import load_schema
 from outlast._internal.places.attached.cluster import IN_SCHEMA, AttachedServers
 from outlast._internal.places.attached.consumer_warnings import watch_consumers
-from outlast._internal.places.attached.side_effects import refuse_side_effects
+from outlast._internal.places.attached.side_effects import guard_writes, refuse_side_effects
 from outlast._internal.places.attached.spec import (
     ATTACHED_NAME,
     LOAD_NAME,
@@ -206,6 +206,7 @@ async def prepare_load(cluster: AttachedServers) -> None:
             write_atomic(cluster.lab.folder / SCHEMA_NOTE, "", synced=True)
             creating = load_schema.create(primary, [str(user)] if user else [])
             has_role = await within(primary, creating, scaled(SQL_TIMEOUT_S))
+            await within(primary, guard_writes(cluster, primary, has_role=has_role), scaled(SQL_TIMEOUT_S))
     except (psycopg.Error, OSError) as error:
         raise UnavailableError(f"cannot create the schema {LOAD_NAME}: {one_line(error)}") from error
     cluster.load_options = IN_SCHEMA + (f" -c role={LOAD_NAME}" if has_role else "")

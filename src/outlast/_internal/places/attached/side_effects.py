@@ -6,14 +6,18 @@ of them.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import asyncio
+import contextlib
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from typing import Final
+from typing import Any, Final
 
 from outlast._internal.base.errors import AbortedError, ClusterError, UnavailableError
 from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis
+from outlast._internal.places.attached import write_guard
 from outlast._internal.places.attached.cluster import AttachedServers
 from outlast._internal.places.attached.spec import SIDE_EFFECTS, AttachedSpec
+from outlast._internal.postgres.servers.views import Connection
 
 _CHECK: Final = "side effects"
 
@@ -23,7 +27,7 @@ _LISTENERS: Final = """
 SELECT 'publication', quote_ident(pubname) FROM pg_publication WHERE puballtables
 UNION ALL
 SELECT CASE plugin WHEN 'pgoutput' THEN 'pgoutput slot' ELSE 'slot' END, format('%s (%s)', slot_name, plugin)
-FROM pg_replication_slots WHERE database = current_database()
+FROM pg_replication_slots WHERE database = current_database() AND plugin <> ''
 UNION ALL
 SELECT 'hidden slots', quote_ident(current_user) WHERE current_setting('wal_level') = 'logical'
   AND NOT (has_table_privilege('pg_catalog.pg_replication_slots', 'SELECT')
@@ -31,7 +35,8 @@ SELECT 'hidden slots', quote_ident(current_user) WHERE current_setting('wal_leve
 UNION ALL
 SELECT 'event trigger', quote_ident(evtname) FROM pg_event_trigger
 WHERE evtenabled <> 'D' AND evtevent NOT IN ('login', 'table_rewrite') AND (evttags IS NULL OR EXISTS (
-  SELECT FROM unnest(evttags) AS tag WHERE tag ~ '^([A-Z]+ (SCHEMA|TABLE|INDEX|SEQUENCE|OWNED)|COMMENT|GRANT)$'))
+  SELECT FROM unnest(evttags) AS tag
+  WHERE tag ~ '^([A-Z]+ (SCHEMA|TABLE|INDEX|SEQUENCE|FUNCTION|TRIGGER|OWNED)|COMMENT|GRANT)$'))
 """
 _EFFECTS: Final = {
     "publication": "the publication {} is FOR ALL TABLES, so its subscribers would stop at the workload's first row",
@@ -63,6 +68,10 @@ async def find_side_effects(cluster: AttachedServers, *, emits_messages: bool = 
     listeners = set()
     for rows in (await cluster.query_nodes(_LISTENERS)).values():
         listeners.update(rows)
+    return _effects(listeners, emits_messages=emits_messages)
+
+
+def _effects(listeners: Iterable[tuple[Any, ...]], *, emits_messages: bool = False) -> list[SideEffect]:
     effects = []
     for kind, name in sorted(listeners):
         if kind != "pgoutput slot" or emits_messages:
@@ -85,19 +94,45 @@ async def refuse_side_effects(cluster: AttachedServers, *, emits_messages: bool 
         raise refusal
 
 
-async def abort_on_side_effects(cluster: AttachedServers) -> None:
-    """Raise AbortedError if the running workload has gained an effect that the user has not allowed."""
+async def guard_writes(cluster: AttachedServers, primary: Connection, *, has_role: bool) -> None:
+    """Install the ``write_guard`` in the workload's new schema, if the primary's WAL can be decoded."""
+    cluster.has_write_guard = False
+    cursor = await primary.execute(write_guard.IS_NEEDED)
+    if await cursor.fetchone() and not cluster.is_scratch_copy:
+        cluster.has_write_guard = await write_guard.install(
+            primary, has_role=has_role, allows_slots=cluster.attached.allows(SIDE_EFFECTS)
+        )
+
+
+async def abort_on_side_effects(cluster: AttachedServers, nodes: Sequence[str]) -> None:
+    """Raise AbortedError if these nodes show an effect that is not allowed, or that the guard has blocked a write."""
     if cluster.is_scratch_copy:
         return
-    try:
-        refused = _refused(await find_side_effects(cluster), cluster.attached)
-    except ClusterError:
-        return  # a fault is active
-    if refused:
-        raise AbortedError(
-            f"aborted, because this is new since the run began: {_describe(refused)}",
-            hint="the workload's last writes may have reached it; to repair a subscriber, see docs/upgrading.md",
-        )
+    has_blocked = cluster.has_write_guard and await _available_rows(cluster, nodes, write_guard.HAS_BLOCKED)
+    refused = _refused(_effects(await _available_rows(cluster, nodes, _LISTENERS)), cluster.attached)
+    if not refused and not has_blocked:
+        return
+    if cluster.has_write_guard and not has_blocked:
+        # The clients go on until the faults are healed.
+        await _available_rows(cluster, [node.name for node in cluster.spec.nodes], write_guard.BLOCK)
+    cause = _describe(refused) or "a logical slot or a publication that would pass on the workload's writes"
+    raise AbortedError(
+        f"aborted, because this is new since the run began: {cause}",
+        hint="this is not a failure of the cluster; for what can have reached a consumer, see "
+        "docs/guides/in-place.md#subscribers-and-other-consumers",
+    )
+
+
+async def _available_rows(cluster: AttachedServers, nodes: Sequence[str], query: str) -> set[tuple[Any, ...]]:
+    """Return the rows of those nodes that answer. Some are expected to be down during a drill."""
+    rows: set[tuple[Any, ...]] = set()
+
+    async def ask(node: str) -> None:
+        with contextlib.suppress(ClusterError):
+            rows.update(await cluster.survey_node(node, query))
+
+    await asyncio.gather(*(ask(node) for node in nodes))
+    return rows
 
 
 async def examine_side_effects(cluster: AttachedServers) -> Diagnosis:

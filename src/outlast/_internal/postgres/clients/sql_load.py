@@ -50,6 +50,13 @@ class _NamesServers(Protocol):
     def pinned_dsn(self, node: str) -> str: ...
 
 
+@runtime_checkable
+class _GuardsWrites(Protocol):
+    """A cluster that adds its own safety checks to the statements that create a workload's tables."""
+
+    def guarded_setup(self, statements: Sequence[str]) -> Sequence[str]: ...
+
+
 def check_servers(workload: SendsSql, spec: ClusterSpec) -> None:
     """Raise UnavailableError if the system has no PostgreSQL servers. Needs no lab."""
     if not spec.traits.has_servers:
@@ -82,6 +89,9 @@ async def create_tables(workload: SendsSql, cluster: Cluster, statements: Sequen
             raise ClusterError("cannot create the workload's tables: no node accepts writes")
         await asyncio.sleep(_PRIMARY_POLL_S)
     database, user = cluster.spec.database, cluster.spec.user
+    setup = statements or workload.setup
+    if isinstance(cluster, _GuardsWrites):
+        setup = cluster.guarded_setup(setup)
     try:
         if isinstance(workload, NeedsSuperuser) and not statements:
             above = await cluster.connect(primary, database=database, timeout_s=scaled(SETUP_TIMEOUT_S))
@@ -91,7 +101,7 @@ async def create_tables(workload: SendsSql, cluster: Cluster, statements: Sequen
             primary, database=database, user=user, timeout_s=scaled(SETUP_TIMEOUT_S)
         )
         async with connection:
-            await _execute(connection, statements or workload.setup)
+            await _execute(connection, setup)
     except psycopg.errors.FeatureNotSupported as error:
         raise UnavailableError(
             f"the workload {workload.name} requires a feature that is not available on {primary}: "

@@ -111,13 +111,27 @@ async def streaming_consumers(
     first = await _streams(query_nodes)
     if not _consumers(first):
         return []
+    steady = await _still_connected(query_nodes, first)
+    candidates = _possible_consumers(steady)
+    if replies is None:
+        return _consumers(candidates)
+    live = [stream for stream in candidates if replies.has_replied(stream)]
+    return _consumers(live)
+
+
+async def _still_connected(query_nodes: NodeQuery, earlier: Sequence[_Stream]) -> list[_Stream]:
+    """Wait for ``STEADY_S``, and return the current state of the connections that have lasted."""
     await asyncio.sleep(scaled(STEADY_S))
-    steady = [stream for stream in await _streams(query_nodes) if stream in first]
-    if all(state.name != _OTHER_STANDBYS for state in _consumers(steady)):
-        steady = [stream for stream in steady if stream.kind in _NAMED_KINDS]
-    if replies:
-        steady = [stream for stream in steady if replies.has_replied(stream)]
-    return _consumers(steady)
+    current = await _streams(query_nodes)
+    return [stream for stream in current if stream in earlier]
+
+
+def _possible_consumers(streams: Sequence[_Stream]) -> Sequence[_Stream]:
+    """Leave out the standbys' connections if all of them belong to members, whose replies do not matter here."""
+    for state in _consumers(streams):
+        if state.name == _OTHER_STANDBYS:
+            return streams
+    return [stream for stream in streams if stream.kind in _NAMED_KINDS]
 
 
 def consumer_again(old: FeatureState, streaming: Sequence[FeatureState]) -> FeatureState:

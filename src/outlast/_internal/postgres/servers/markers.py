@@ -73,8 +73,11 @@ class TableMarkers:
     async def _create_table(self, connection: Connection) -> None:
         if not self._schema:
             schema = await _value(connection, _WORKLOADS_SCHEMA)
-            await _execute(connection, f"CREATE TABLE IF NOT EXISTS {schema}.outlast_markers (id bigint)")
+            await _execute(connection, self._table_sql(schema))
             self._schema = schema
+
+    def _table_sql(self, schema: str) -> str:
+        return f"CREATE TABLE IF NOT EXISTS {schema}.outlast_markers (id bigint)"
 
     @contextlib.asynccontextmanager
     async def _session(self, node: str, user: str = "") -> AsyncIterator[Connection]:
