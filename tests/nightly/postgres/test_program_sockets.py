@@ -72,7 +72,7 @@ def test_a_server_that_restarts_during_the_run_stays_unreachable(monkeypatch, ru
         url = f"user=postgres dbname=postgres host=/proc/self/cwd/{server.name} port={server.port}"
         (home / "drop").write_text(DROP_LATER.format(url=url))
         arguments = [f"--runtime={runtime}", "--setup", "sh drop set-up", "--", "sh", "drop", "program"]
-        drill = older_kernel.submit(outlast, "drill", "switchover", "--system=managed", *arguments, user=user)
+        drill = older_kernel.submit(outlast, "drill", "switchover", "--system=patroni", *arguments, user=user)
         for step in ("set-up", "program"):
             waits = home / f"{step}.waits"
             until(lambda waits=waits: waits.exists() or drill.done(), f"the {step} to start", timeout_s=120)
