@@ -38,6 +38,7 @@ def test_only_the_stop_of_the_stuck_program_is_blamed() -> None:
     "calls",
     [
         [call(STOP)],
+        [call(TracedStep(2, "ssh db1 true", 10.0, duration_s=12.0, exit_code=255, is_handled=True))],
         [replace(call(RELOAD), is_probe=True)],
         [call(RELOAD, "db1")],
         [call(TracedStep(2, "ssh db1 pkill haproxy", 10.0, exit_code=255))],

@@ -15,6 +15,8 @@ from outlast._internal.results.report.run_report import FaultReport
 
 LINES_MAX: Final = 3
 HANG_S: Final = 10.0
+LONG_DELAY_S: Final = 30.0
+"""A command that finished sooner does not explain why the cluster never recovered."""
 _SSH_FAILED: Final = 255
 _NOTIFIES: Final = re.compile(r"\b(?:curl|wget|mailx?|sendmail|logger)\b")
 """Commands that usually fail in a lab, which has no route to the outside."""
@@ -121,7 +123,8 @@ class _Ranking:
             return None
         if symptom.recovered_s is not None and step.at_s + step.duration_s > symptom.recovered_s + 1:
             return None
-        if step.duration_s >= HANG_S:
+        is_passing_delay = symptom.recovered_s is None and not step.is_unfinished
+        if step.duration_s >= (LONG_DELAY_S if is_passing_delay else HANG_S):
             return _Strength.ENDED_OR_HELD_SCRIPT
         if step.exit_code is None or symptom.recovered_s is not None or self._has_worked_since(call, step):
             return None

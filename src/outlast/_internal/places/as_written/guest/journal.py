@@ -69,7 +69,7 @@ def log(name: str, text: str) -> None:
     """Add lines to a log."""
     for line in filter(None, text.splitlines()):
         os.write(1, f"{name}\t{line[:2000]}\n".encode(errors="replace"))
-        if name not in (UNSUPPORTED, "systemd"):
+        if name not in (UNSUPPORTED, "systemd", "ssh"):
             script_watch().note_output(line)
         if name != UNSUPPORTED and (missing := _NOT_FOUND.search(line[-200:])):
             log(UNSUPPORTED, missing[0])

@@ -146,6 +146,7 @@ class ScriptWatch:
         self._write = write
         self._directory = Path(directory)
         self._errors = -1
+        self._partial_line = b""
         self._events = -1
         self._calls: dict[int, WatchedCall] = {}
         self._ended: list[WatchedCall] = []
@@ -218,7 +219,9 @@ class ScriptWatch:
 
     def _read_errors(self) -> None:
         with contextlib.suppress(BlockingIOError):
-            for line in os.read(self._errors, 1 << 16).decode(errors="replace").splitlines():
+            text = self._partial_line[-4096:] + os.read(self._errors, 1 << 16)
+            lines, _, self._partial_line = text.rpartition(b"\n")
+            for line in lines.decode(errors="replace").splitlines():
                 self.note_output(line)
 
     def _read_marks(self) -> None:

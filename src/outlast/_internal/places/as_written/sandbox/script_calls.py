@@ -214,7 +214,7 @@ class _ScriptReader:
     def _error_output(self, failure: WatchedStep, hidden: Sequence[str]) -> tuple[str, ...]:
         """Return the lines that refer to the command. A script shares its output with the program that called it."""
         source = self._script.text[failure.offset : self._statements[failure.offset].end]
-        words = set(re.findall(r"(?<![\w$-])[a-z][\w-]+(?![\w/-])", source))
+        words = set(re.findall(r"(?<![\w$-])[a-z][\w-]+(?![\w/-])", source)) - {"postgres", "root"}
         line_number = self._script.text.count("\n", 0, failure.offset) + 1
         from_shell = rf"\S*{re.escape(Path(self._script.path).name)}: (?:line )?{line_number}: "
         lines = []

@@ -140,6 +140,7 @@ def _free_descriptor(text: str) -> int | None:
 
 
 def _is_run_by_shell(path: str, text: str, configuration: str) -> bool:
+    """Return whether a file is a shell script that no other file sources or edits."""
     name = re.escape(PurePosixPath(path).name)
     if text.startswith("#!"):
         is_script = _SHEBANG.match(text)
@@ -147,7 +148,9 @@ def _is_run_by_shell(path: str, text: str, configuration: str) -> bool:
         is_script = re.search(
             rf"(?<![\w.-])(?:ba|da)?sh +(?:-\w+ +)*{re.escape(path)}(?![\w./-])", configuration
         )
-    return bool(is_script) and not re.search(rf"(?m)(?:^|[\s;])(?:\.|source) [^;&\n]*{name}", configuration)
+    return bool(is_script) and not re.search(
+        rf"(?m)(?:^|[\s;])(?:\.|source|sed -i\S*) [^;&\n]*{name}", configuration
+    )
 
 
 class _Marker:
