@@ -1,11 +1,13 @@
 """A lab whose primary has moved is reused only if its nodes are interchangeable."""
 
+import json
 import shutil
 import tempfile
 from contextlib import closing
 
 import pytest
 from checkout import CHECKOUT
+from psycopg.conninfo import conninfo_to_dict
 from skips import needs
 
 from outlast._internal.base.config import load_cluster
@@ -51,3 +53,23 @@ async def test_a_setting_that_only_one_node_has_requires_a_new_lab(tmp_path):
     first = shutil.copytree(FILES, tmp_path / "files") / "db1.yml"
     first.write_text(first.read_text().replace("mode: required", "mode: automatic"))
     assert await _runs(tmp_path, first.parent, 1) == [("pass", False, False)]
+
+
+async def test_clients_without_a_proxy_try_the_new_primary_first(tmp_path):
+    cluster = load_cluster(CHECKOUT / "examples" / "patroni" / "patroni.yml")
+    listed, before = [], set(lookup.labs())
+    with closing(ForkServer(["as-written"])) as server, tempfile.TemporaryFile() as copy:
+        process = server.fork(tmp_path / "runs" / "first")
+        try:
+            for successor in ("db3", "db2"):
+                drill = DRILL | {"timeline": [DRILL["timeline"][0] | {"params": {"to": successor}}]}
+                file = tmp_path / f"{successor}.yaml"
+                file.write_text(written_drill(stored_drill(drill, "move"), cluster))
+                end = await process.run(["drill", str(file)], copy)
+                assert (end.document["verdict"], process.has_lab) == ("pass", True)
+                (lab,) = set(lookup.labs()) - before
+                worker = json.loads((lookup.lab_folder(lab) / "hosts/client-1/append.json").read_text())
+                listed.append(conninfo_to_dict(worker["dsn"])["host"])
+        finally:
+            await process.stop()
+    assert listed == ["db1,db2,db3", "db3,db2,db1"]

@@ -6,11 +6,13 @@ import pytest
 from checkout import CHECKOUT
 
 from outlast._internal.base.config import load_cluster
+from outlast._internal.lab.clusters.capability_stub import unstarted
 from outlast._internal.places.as_written.production.symmetry import are_nodes_alike
 from outlast._internal.places.as_written.reading.reader import stack_of
 from outlast._internal.places.as_written.section import facts_of
 
 FILES = CHECKOUT / "benchmarks" / "sound_cluster"
+ONE_FILE = CHECKOUT / "examples" / "patroni" / "patroni.yml"
 OWN_RULE = "    - host replication replicator 172.28.0.21/32 scram-sha-256\n"
 
 
@@ -25,6 +27,18 @@ def test_nodes_that_differ_only_in_their_names_and_addresses_are_alike():
 
 def test_clients_that_try_the_nodes_in_turn_tell_them_apart():
     assert not _are_alike(FILES, "stack.entry=host=db1,db2,db3 port=5432 target_session_attrs=read-write")
+
+
+def test_copies_of_one_file_are_alike_unless_the_user_orders_the_servers():
+    assert _are_alike(ONE_FILE)
+    assert not _are_alike(ONE_FILE, "stack.entry=host=db2,db1,db3 target_session_attrs=read-write")
+
+
+def test_swapping_two_servers_leaves_the_route_through_a_proxy_unchanged():
+    cluster = unstarted(load_cluster(FILES), "client-1")
+    routes = cluster.routes()
+    cluster.swap_listed_servers("db1", "db3")
+    assert cluster.routes() == routes
 
 
 @pytest.mark.parametrize(

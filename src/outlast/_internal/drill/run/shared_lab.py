@@ -21,6 +21,7 @@ from outlast._internal.drill.faults.registry import TRACELESS
 from outlast._internal.drill.run.kept_lab import KeptLab, faults_of
 from outlast._internal.lab.clusters import lookup
 from outlast._internal.lab.interfaces.base import Cluster, Progress, Role
+from outlast._internal.lab.interfaces.hooks import ListsServers
 from outlast._internal.lab.interfaces.kept_probes import keeping_probes
 from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.lab.interfaces.sealed_hosts import KeepsDisksInMemory
@@ -88,6 +89,8 @@ class HandedLab(KeptLab):
         if self._kept is not None and self._kept.wanted == spec:
             self.is_reused = True
             cluster = lookup.attach(self._kept.lab.name)
+            if not drill.tour:  # a step of the tour is about particular hosts, each in its own place
+                self._list_primary_as_in_new_lab(cluster)
         else:
             self.is_reused = False
             self._first = self._proved = None
@@ -102,6 +105,14 @@ class HandedLab(KeptLab):
         yield cluster
         if self._first is None:
             await self.drop()
+
+    def _list_primary_as_in_new_lab(self, cluster: Cluster) -> None:
+        """Give the primary the first primary's place in the routes, so that its loss delays the clients as much."""
+        if self._first is None or self._proved is None or not isinstance(cluster, ListsServers):
+            return
+        first, current = self._first.roles.primary, self._proved.primary
+        if first and current and first != current:
+            cluster.swap_listed_servers(first, current)
 
     async def prove_unchanged(self) -> None:
         """Drop the workload's tables, and raise ClusterError unless the lab is healthy and otherwise unchanged."""

@@ -133,3 +133,12 @@ class HasHostTools(Protocol):
     async def with_tool_settings(self, host: Host, command: Program) -> Program:
         """Return a user's command with the variables, default arguments and user ID that those tools need."""
         ...
+
+
+@runtime_checkable
+class ListsServers(Protocol):
+    """A cluster whose clients may try its servers in turn, so that their order can affect the downtime."""
+
+    def swap_listed_servers(self, first: str, other: str) -> None:
+        """Exchange two nodes in the routes that this object returns, if the routes list both."""
+        ...

@@ -12,13 +12,20 @@ from ipaddress import IPv4Network
 from typing import Final
 
 from outlast._internal.deployment.hosts import Stack, StackHost
+from outlast._internal.places.as_written.production.entry import entry_of, listeners_of
 from outlast._internal.places.as_written.section import StackFacts
 
 _SUBNET: Final = re.compile(r"(\d+(?:\.\d+){3})(?:/|[ \t]+(?=255\.))([\d.]+)")
+_QUOTED_ADDRESS: Final = re.compile(r'(?m)^( +(?:listen|connect_address): +)"([\w.-]+:\d{3,})"')
+"""Matches needless quotes in Patroni's file. Outlast adds them when it copies one node's file for the others."""
 
 
 def are_nodes_alike(stack: Stack, facts: StackFacts) -> bool:
-    """Return whether swapping the first node with any other node is sure to leave the configuration unchanged."""
+    """Return whether swapping the first node with any other node is sure to leave the configuration unchanged.
+
+    If Outlast has listed the servers in the clients' connection string, the two nodes must be swapped there too. See
+    ``ListsServers``.
+    """
     first, *others = [host for host in stack.hosts if facts["hosts"][host.name]["port"]]
     has_scripts = any(
         file.origin and file.is_executable for host in stack.hosts for file in host.files.values()
@@ -44,14 +51,25 @@ def _are_interchangeable(stack: Stack, facts: StackFacts, first: StackHost, othe
     swaps |= {new: old for old, new in swaps.items()}
     twins = {first.name: other, other.name: first}
     pairs = [
-        (host.text(path), twins.get(host.name, host).text(path))
+        (_unquoted_text(host, path), _unquoted_text(twins.get(host.name, host), path))
         for host in stack.hosts
         for path in host.files
     ]
-    shared = [facts["entry"], "\n".join(f"{name} {address}" for name, address in stack.names.items())]
+    shared = ["\n".join(f"{name} {address}" for name, address in stack.names.items())]
     shared += [file.text for file in stack.shared_files]
+    if not _is_own_server_list(stack, facts["entry"]):
+        shared.append(facts["entry"])
     pairs += [(text, text) for text in shared]
     return all(_is_mirrored(text, twin_text, swaps) for text, twin_text in pairs)
+
+
+def _unquoted_text(host: StackHost, path: str) -> str:
+    return _QUOTED_ADDRESS.sub(r"\1\2", host.text(path))
+
+
+def _is_own_server_list(stack: Stack, entry: str) -> bool:
+    """Return whether the clients connect without a proxy, in an order that Outlast has chosen."""
+    return entry == entry_of(stack) and not list(listeners_of(stack))
 
 
 def _is_mirrored(text: str, twin_text: str, swaps: Mapping[str, str]) -> bool:

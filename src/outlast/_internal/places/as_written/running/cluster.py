@@ -296,7 +296,7 @@ class StackCluster(HostControl, FeaturedServers):
 
     def routes(self) -> tuple[RouteView, ...]:
         """Return the connection strings that clients use. Host names are resolved to their addresses in the lab."""
-        entry = conninfo_to_dict(self.facts["entry"])
+        entry = conninfo_to_dict(self.stated_client_dsn)
         usual = {
             "dbname": self.spec.database,
             "user": self.spec.user,
@@ -310,6 +310,16 @@ class StackCluster(HostControl, FeaturedServers):
             entry["sslrootcert"] = str(self.lab.hosts[CLIENT_HOST].folder / hosts.AUTHORITY)
         dsn = make_conninfo("", **{key: str(value) for key, value in (usual | entry).items()})
         return tuple(RouteView(f"{ROUTE}-{role}", ROUTE, dsn, None) for role in (Role.PRIMARY, Role.STANDBY))
+
+    def swap_listed_servers(self, first: str, other: str) -> None:
+        """Exchange two nodes in the clients' connection string, if it lists both. They must use the same port."""
+        names = self.facts["names"]
+        listed = str(conninfo_to_dict(self.stated_client_dsn)["host"]).split(",")
+        addresses = [names.get(name, name) for name in listed]
+        if names[first] in addresses and names[other] in addresses:
+            left, right = addresses.index(names[first]), addresses.index(names[other])
+            listed[left], listed[right] = listed[right], listed[left]
+            self.stated_client_dsn = make_conninfo(self.stated_client_dsn, host=",".join(listed))
 
     def client_entries(self) -> Mapping[str, ClientEntry]:
         """Return the ports, databases and logins that the user's files name and the lab can test."""

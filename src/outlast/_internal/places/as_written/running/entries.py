@@ -57,10 +57,14 @@ def probed_entries(
             sample=None if has_pgpool and entry.kind not in _PORTS else probe.once,
             culprit=probe.culprit,
             route=probe.dsn,
-            follows_writes=options["hostaddr"] == conninfo_to_dict(workload_dsn)["hostaddr"],
+            follows_writes=_addresses(probe.dsn) == _addresses(workload_dsn),
             name=entry_name(entry.kind, entry.subject),
         )
     return entries
+
+
+def _addresses(dsn: str) -> set[str]:
+    return set(str(conninfo_to_dict(dsn)["hostaddr"]).split(","))
 
 
 def probed_state(entry: NamedEntry, error: str) -> FeatureState:
