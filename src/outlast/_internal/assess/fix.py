@@ -92,7 +92,7 @@ class FixSearch:
         self._retests: dict[tuple[str, ...], Retest] = {}
 
     def propose(self) -> FixProposal:
-        return _Derivation(self).derive()
+        return _SearchReplay(self).derive()
 
     def prepare_retest(self, settings: Settings) -> Retest:
         """Return the failures with changed settings. The first call for those settings takes seconds."""
@@ -102,7 +102,7 @@ class FixSearch:
         return self._retests[key]
 
 
-class _Derivation:
+class _SearchReplay:
     """Replays the search from its start, up to the first run that is missing.
 
     Each step returns whether it has altered the change.

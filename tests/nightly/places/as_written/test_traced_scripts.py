@@ -34,5 +34,5 @@ def test_a_failed_drill_shows_what_a_script_did(tmp_path):
     calls = json.loads(outlast("report", "last", "--json").out)["scripts"]
     (call,) = [call for call in calls if call["path"] == "/etc/hook.sh"]
     steps = [(step["line"], step["exit_code"], step["stopped_program"]) for step in call["steps"]]
-    assert (call["arguments"], call["exit_code"]) == (["now"], 2)
+    assert (call["arguments"], call["exit_code"]) == (["REDACTED"], 2)  # any unknown word could be a password
     assert steps == [(2, None, "pgbouncer"), (3, 127, ""), (4, None, ""), (5, 2, "")]

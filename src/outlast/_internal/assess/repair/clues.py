@@ -33,6 +33,7 @@ def gather_clues(finding: Confirmed, passing: Sequence[RunOutcome]) -> Clues:
     return Clues(
         hosts=tuple(host for host in dict.fromkeys(hosts) if host in members),
         program=occurrence.stuck_program,
+        observed=occurrence.summary,
         log_lines=occurrence.log_lines,
         script_lines=occurrence.script_lines,
         warned_lines=frozenset(warned) if run.has_failed_duty else frozenset(),

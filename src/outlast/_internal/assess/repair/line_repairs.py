@@ -155,8 +155,10 @@ class LineRepairs:
         """Return what the search found for a finding that the patch does not cure, or ""."""
         cure = self.cure_of(finding)
         if cure and cure.reservation:
-            edits = joined([f"{edit.lines[0].place} ({edit.action})" for edit in cure.edits])
-            return f"An edit of {edits} cured this failure. The choice is yours, because {cure.reservation}."
+            actions = [edit.action for edit in cure.edits]
+            if len(actions) > 1:
+                actions = [f"{edit.action} at {edit.lines[0].place}" for edit in cure.edits]
+            return f"The failure was gone after {joined(actions)}. The choice is yours, because {cure.reservation}."
         count = len({str(edit.settings) for edit in self._refuted_for(finding)})
         return f"It remained with {plural(count, 'edit')} of suspect lines." if count and not cure else ""
 

@@ -266,6 +266,8 @@ def _finding_title(entry: FindingEntry, subject: str) -> str:
 
 def _cause_and_fix(entry: FindingEntry, cause: str) -> str:
     finding, remedy = entry.finding, entry.finding.remedy
+    if remedy is None and any(suspect.is_proved for suspect in finding.suspects):
+        return f"{sentence(cause)} {sentence(finding.no_remedy)}"
     if remedy is None and entry.fails:
         return f"No fix was verified. {sentence(cause)} {sentence(finding.no_remedy)}"
     if remedy is None:

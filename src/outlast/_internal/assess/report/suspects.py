@@ -25,7 +25,7 @@ def summarise_evidence(finding: AssessedFinding) -> str:
     if not texts:
         return ""
     if finding.suspects[0].is_proved:
-        return f"Proved by its cure: {' '.join(texts)}"
+        return f"Proved cause: {' '.join(texts)}"
     return f"Suspect, not proved: {texts[0]}"
 
 

@@ -104,6 +104,7 @@ class Clues:
     Attributes:
         hosts: The hosts that took part in the failure, the likeliest first.
         program: The program that was stuck, or "".
+        observed: What the probes of the failed duty saw.
         warned_lines: The file and the line of each warning of the review.
         is_unexplained: Whether a guess at the stuck program's settings is worth a run.
         has_waited: Whether the stuck program may have been waiting for a timer.
@@ -111,6 +112,7 @@ class Clues:
 
     hosts: tuple[str, ...] = ()
     program: str = ""
+    observed: str = ""
     log_lines: tuple[QuotedLogLine, ...] = ()
     script_lines: tuple[ScriptLine, ...] = ()
     warned_lines: frozenset[tuple[str, int]] = frozenset()
@@ -125,7 +127,7 @@ class Hypothesis:
     Attributes:
         lines: The line, on each host on which the edit changes it.
         settings: The edit as the settings of a fix, or {} if no edit may be tried.
-        action: The edit in words, such as "removing it".
+        action: The edit in words, such as "removing the line".
         reservation: Why the edit is left to the user even if it cures the failure, or "".
         is_named: Whether a report names the line although no run has proved it.
         is_quoted: Whether a log, a trace or the review points at the line itself.

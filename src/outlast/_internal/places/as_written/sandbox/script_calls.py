@@ -6,7 +6,7 @@ import contextlib
 import json
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -17,7 +17,6 @@ from outlast._internal.base.secrets import HIDDEN, redacted_arguments, redacted_
 from outlast._internal.base.secrets.names import mentions_secret
 from outlast._internal.base.secrets.search import find_secrets
 from outlast._internal.base.secrets.source import SourceText
-from outlast._internal.base.secrets.values import is_name, is_ordinary
 from outlast._internal.deployment.formats.shell import ShellStatement, all_statements, parse_script
 from outlast._internal.drill.run.node_logs import end_of
 from outlast._internal.places.as_written.guest.script_watch import SLOW_S, TRACE_LOG, WatchedCall, WatchedStep
@@ -32,6 +31,11 @@ _HANDLER_STEPS: Final = 8
 _TEST: Final = re.compile(r"\[|\(\(|(?:test|read)\b")
 _ERROR: Final = re.compile(r"(?i)error|fatal|fail|not found|no such|denied|refused|cannot|could not|unable")
 _WAL_FILE: Final = re.compile(r"(?:[\w./-]*/)?[0-9A-F]{8}(?:[0-9A-F]{16})?(?:\.\w+)*")
+_PUBLIC_ARGUMENT: Final = re.compile(
+    r"|-?\d{1,5}|\d+(\.\d+){3}([/:]\d+)?|(/[\w.-]+){2,}/?|--?[a-z-]+|(on|standby|primary|repmgrd|node)_[a-z_]+"
+    r"|(?i:primary|master|replica|standby|backup|fault|instance|group|start|stop|restart|reload|true|false)"
+)
+"""Matches the numbers, addresses, paths, events and roles that managers pass to their hooks."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,11 +44,13 @@ class TracedHost:
 
     Attributes:
         units: The unit of each of its programs.
+        host_names: The names of all hosts of its lab.
     """
 
     name: str
     folder: Path
     units: Mapping[str, str]
+    host_names: Collection[str] = ()
 
 
 def read_calls(host: TracedHost, started: datetime, secrets: Sequence[str]) -> list[TracedCall]:
@@ -201,10 +207,14 @@ class _ScriptReader:
         return text if len(text) <= TEXT_MAX else f"{text[:TEXT_MAX]}…"
 
     def _safe_arguments(self, arguments: Sequence[str]) -> tuple[str, ...]:
-        """Keep only names, numbers and paths, because nothing marks a positional argument as a password."""
+        """Keep only what is known to be public, because any other word could be a password."""
         safe = []
         for position, argument in enumerate(redacted_arguments(arguments), start=1):
-            is_plain = is_name(argument) or is_ordinary(argument) or _WAL_FILE.fullmatch(argument)
+            is_plain = (
+                argument in self._host.host_names
+                or _PUBLIC_ARGUMENT.fullmatch(argument)
+                or _WAL_FILE.fullmatch(argument)
+            )
             if is_plain and position not in self._secret_positions and argument not in self._secrets:
                 safe.append(redacted_log(argument, self._secrets))
             else:

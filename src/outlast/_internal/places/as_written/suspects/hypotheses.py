@@ -152,8 +152,8 @@ def _give_reason(candidate: CandidateEdit, *, is_quoted: bool) -> str:
 
 def _describe_action(edit: LineEdit) -> str:
     if not edit.new:
-        return "removing it"
-    return f"changing it to {_quote(edit.new)}" if edit.old else f"adding {_quote(edit.new)}"
+        return "removing the line"
+    return f"changing the line to {_quote(edit.new)}" if edit.old else f"adding {_quote(edit.new)}"
 
 
 def _quote(lines: Sequence[FileLine]) -> str:

@@ -62,7 +62,7 @@ class _FileComparison:
         supporters: dict[Hashable, list[str]] = {}
         for peer in self._peers:
             for edit in self._compare([self._adopt(line, peer) for line in peer.lines]):
-                key = (tuple(edit.old), tuple(map(self._meaning, edit.new)))
+                key: Hashable = (tuple(edit.old), tuple(map(self._meaning, edit.new)))
                 edits.setdefault(key, edit)
                 supporters.setdefault(key, []).append(peer.host)
         for key, edit in edits.items():

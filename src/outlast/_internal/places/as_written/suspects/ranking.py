@@ -29,6 +29,9 @@ _RANK_DECAY: Final = 0.8
 _COMMON_LINES: Final = 3
 """A word that more lines of the files have says nothing about any of them."""
 _LITERAL: Final = re.compile(r"[\w./-]*[\d_/][\w./-]*")
+_USUAL_LITERALS: Final = frozenset(
+    {"127.0.0.1", "0.0.0.0", "5432", "6432", "8008", "2379", "/bin", "/usr/bin", "/etc"}
+)
 _LITERAL_CHARS_MIN: Final = 4
 _LOGS_OF_SUSPECT_PROGRAMS: Final = 3
 
@@ -84,7 +87,8 @@ class EvidenceScale:
             changed = self._names.mask(" ".join([*names[-1:], *changed_words(edit)]))
         literals = self._keep_rare(_find_literals(changed))
         words = self._keep_rare(_find_words(changed))
-        weights = [0.0]
+        is_observed = literals & _find_literals(self._names.mask(self._clues.observed))
+        weights = [_QUOTED if is_observed else 0.0]
         for rank, message in enumerate(self._messages):
             if literals & _find_literals(message):
                 weight = _QUOTED
@@ -107,4 +111,8 @@ def _find_literals(text: str) -> set[str]:
     """Return the paths, numbers and names of settings, which a message quotes exactly."""
     literals = {literal.strip(".").lower() for literal in _LITERAL.findall(text)}
     directories = {literal.rpartition("/")[0] for literal in literals}
-    return {literal for literal in literals | directories if len(literal) >= _LITERAL_CHARS_MIN}
+    return {
+        literal
+        for literal in (literals | directories) - _USUAL_LITERALS
+        if len(literal) >= _LITERAL_CHARS_MIN
+    }
