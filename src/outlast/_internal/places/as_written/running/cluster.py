@@ -291,7 +291,8 @@ class StackCluster(HostControl, FeaturedServers):
         started = datetime.now(UTC) - timedelta(seconds=seconds_between(start_ns, now_ns()))
         calls = []
         for name, host in self.lab.hosts.items():
-            calls += read_calls(TracedHost(name, host.folder, self.services(name)), started, secrets)
+            traced = TracedHost(name, host.folder, self.services(name), list(self.lab.hosts))
+            calls += read_calls(traced, started, secrets)
         return sorted(calls, key=lambda call: call.at_s)
 
     def routes(self) -> tuple[RouteView, ...]:
