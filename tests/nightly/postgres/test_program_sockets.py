@@ -24,10 +24,10 @@ assert libc.prctl(22, 2, struct.pack("HP", len(steps), ctypes.addressof(code)), 
 """
 DROP = '. ./.env; psql "$DATABASE_URL" -c "DROP TABLE notes"'
 DROP_LATER = """
-touch $1.waits
-until [ -e $1.go ]; do sleep 0.1; done
-psql '{url}' -c 'DROP TABLE notes' 2> $1.error
-psql "$DATABASE_URL" -Atc 'SELECT 1' > $1.lab
+touch ../$1.waits
+until [ -e ../$1.go ]; do sleep 0.1; done
+psql '{url}' -c 'DROP TABLE notes' 2> ../$1.error
+psql "$DATABASE_URL" -Atc 'SELECT 1' > ../$1.lab
 """
 
 
@@ -56,7 +56,7 @@ def test_neither_the_set_up_nor_the_program_drops_a_table_outside(
 @pytest.mark.xdist_group("docker")
 @pytest.mark.parametrize(("runtime", "user"), [*(("netns", user) for user in USERS), ("docker", None)])
 def test_a_server_that_restarts_during_the_run_stays_unreachable(monkeypatch, runtime, user):
-    home = runs_folder() / "home"  # a container can write here
+    home = runs_folder() / "home"  # a container can write only to its parent
     home.mkdir(parents=True)
     monkeypatch.chdir(home)
     with contextlib.ExitStack() as stack:
@@ -74,14 +74,14 @@ def test_a_server_that_restarts_during_the_run_stays_unreachable(monkeypatch, ru
         arguments = [f"--runtime={runtime}", "--setup", "sh drop set-up", "--", "sh", "drop", "program"]
         drill = older_kernel.submit(outlast, "drill", "switchover", "--system=patroni", *arguments, user=user)
         for step in ("set-up", "program"):
-            waits = home / f"{step}.waits"
+            waits = home.parent / f"{step}.waits"
             until(lambda waits=waits: waits.exists() or drill.done(), f"the {step} to start", timeout_s=120)
             assert waits.exists(), drill.result()
             server.stop()
             server.start()
-            (home / f"{step}.go").touch()
+            (home.parent / f"{step}.go").touch()
         drill.result()
         assert server.query("SELECT count(*) FROM notes") == [(0,)]
     for step in ("set-up", "program"):
-        assert "Connection refused" in (home / f"{step}.error").read_text()
-        assert (home / f"{step}.lab").read_text() == "1\n"
+        assert "Connection refused" in (home.parent / f"{step}.error").read_text()
+        assert (home.parent / f"{step}.lab").read_text() == "1\n"

@@ -13,7 +13,7 @@ from typing import Final
 from outlast._internal.assess.cases import Attempt, Confirmed, FailureCase, Proof
 from outlast._internal.assess.judge import judge_failure
 from outlast._internal.assess.outcome import DATA_KINDS
-from outlast._internal.assess.trials import Settings, Trial
+from outlast._internal.assess.trials import Trial
 from outlast._internal.results.checkers.base import Verdict
 from outlast._internal.results.history.assessment import FindingKind
 from outlast._internal.results.history.coverage import TAKES_OVER, HostDuty, undecided_duties
@@ -81,11 +81,9 @@ def repeat_for_proof(attempt: Attempt, *, is_extra: bool = False) -> PendingTria
     return PendingTrial(attempt.trial, is_extra, reason)
 
 
-def repeat_for_frequency(finding: Confirmed, fix: Settings) -> PendingTrial | None:
+def repeat_for_frequency(finding: Confirmed) -> PendingTrial | None:
     """Return a run that shows how often a severe finding occurs, and so how many clean runs verify its fix."""
     if finding.kind not in SEVERE or finding.is_accepted or finding.case.selection.is_shortened:
-        return None
-    if finding.attempt(fix).proof is Proof.FAILED:
         return None
     pending = repeat_as_control(finding)
     return replace(pending, is_extra=True) if pending else None

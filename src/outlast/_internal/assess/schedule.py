@@ -179,7 +179,7 @@ def _list_optional_runs(cases: Sequence[FailureCase], proposal: FixProposal) -> 
     """Yield the runs that use the room which the others leave."""
     findings = [group[0] for group in grouped(cases, proposal.offered)]
     if proposal.fix:
-        repeats = [repeat_for_frequency(finding, proposal.fix.change.settings) for finding in findings]
+        repeats = [repeat_for_frequency(finding) for finding in findings if finding.remedy(proposal.fix)]
         yield from sorted(filter(None, repeats), key=lambda pending: len(pending.trial.outcomes))
     for finding in findings:
         chosen = finding.remedy() if finding.is_accepted else None

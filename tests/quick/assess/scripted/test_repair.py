@@ -28,7 +28,7 @@ def repair(assess, monkeypatch):
             Hypothesis(
                 lines=(SuspectLine("db2", "db2.conf", number),),
                 settings=edit_of(number),
-                action="removing it",
+                action="removing the line",
                 reservation=reservation,
                 is_named=True,
                 batch="peers",
