@@ -13,7 +13,7 @@ from outlast._internal.places.as_written.reading.reader import read_stack
 from outlast._internal.places.as_written.remedies.fixes import changes_of
 from outlast._internal.places.as_written.suspects.edits import apply_edits
 from outlast._internal.places.as_written.suspects.hypotheses import FileSuspects
-from outlast._internal.results.history.diagnosis import LineSpan, QuotedLogLine, ScriptLine
+from outlast._internal.results.history.diagnosis import LineSpan, QuotedLogLine, ScriptLine, Severity
 
 CLUSTERS = CHECKOUT / "benchmarks/detection_corpus/clusters"
 PATRONI = "db2/**/patroni.yml"
@@ -35,7 +35,11 @@ def plant(tmp_path):
 
 
 def hypotheses(directory, logged="", **clues):
-    lines = (QuotedLogLine("db2", clues.get("program", ""), 20, logged),) if logged else ()
+    lines = (
+        (QuotedLogLine("db2", clues.get("program", ""), 20, logged, severity=Severity.ERROR),)
+        if logged
+        else ()
+    )
     return FileSuspects(read_stack([str(directory)])).list_hypotheses(
         Clues(hosts=("db2",), log_lines=lines, **clues)
     )

@@ -102,6 +102,12 @@ class CureSearch:
             attempt = self._attempt(batch)
             if attempt.proof is Proof.VERIFIED:
                 cures.append(batch)
+            elif (
+                len(batch) > 1
+                and attempt.trial
+                and any(run.is_cluster_error for run in attempt.trial.outcomes)
+            ):
+                self._unclear.append(batch)
             elif pending := repeat_for_proof(attempt):
                 wanted.append(pending)
             elif attempt.outcome and self._fails_alike(attempt.outcome):
@@ -110,7 +116,9 @@ class CureSearch:
             elif len(batch) > 1:
                 self._unclear.append(batch)
         if cures:
-            self._undecided += wanted
+            self._undecided += [
+                pending for pending in wanted if pending.trial.is_running and not pending.repeat
+            ]
             return min(cures, key=len)
         self._result.wanted += wanted
         return None

@@ -83,6 +83,9 @@ class LinedFile:
     role: str
     lines: Sequence[FileLine]
 
+    def has_line(self, line: FileLine) -> bool:
+        return any(own.text == line.text for own in self.lines)
+
 
 def read_lined_files(stack: Stack) -> list[LinedFile]:
     """Return the user's text files that a lab runs. A file that several hosts share appears once."""

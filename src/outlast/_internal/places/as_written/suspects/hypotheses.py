@@ -86,6 +86,8 @@ class FileSuspects:
 def _form_hypothesis(candidate: CandidateEdit, scale: EvidenceScale, clues: Clues) -> Hypothesis | None:
     """Return None for an edit that is worth neither a run nor a mention."""
     first = candidate.edits[0]
+    if candidate.source is EditSource.ONE_PEER and first.file.host not in clues.hosts[:1]:
+        return None  # it would more likely spread that peer's mistake
     is_quoted = scale.weigh_evidence(candidate) >= TELLING
     is_odd = candidate.source in (EditSource.PEERS, EditSource.SIBLINGS)
     refusal = refusal_reason(candidate)
@@ -107,7 +109,7 @@ def _form_hypothesis(candidate: CandidateEdit, scale: EvidenceScale, clues: Clue
         settings={} if refusal else candidate.settings,
         action="" if refusal else _describe_action(edits[0]),
         reservation=reservation(first) or "",
-        is_named=is_quoted or (is_odd and is_near),
+        is_named=(is_quoted or is_near) if is_odd else (is_quoted and not clues.script_lines),
         is_quoted=is_quoted,
         batch=_choose_batch(candidate, is_odd=is_odd, is_quoted=is_quoted),
     )

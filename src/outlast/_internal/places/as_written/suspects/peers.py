@@ -87,12 +87,14 @@ class _FileComparison:
         exchanged = line.rewritten(self._names.exchange(line.raw, peer.host, self._file.host))
         if exchanged == line:
             return line
-        if self._meaning(exchanged) in self._own and all(exchanged.text != own.text for own in peer.lines):
+        if peer.has_line(exchanged):
+            return line  # it is an entry in a list of all hosts
+        if self._meaning(exchanged) in self._own:
             return exchanged
         others = [other for other in self._peers if other is not peer] or [self._file]
-        is_shared = any(line.text == own.text for other in others for own in other.lines)
-        is_in_list = any(exchanged.text == own.text for own in peer.lines)
-        return line if is_shared or is_in_list else exchanged
+        if any(other.has_line(line) for other in others):
+            return line
+        return exchanged
 
     def _compare(self, theirs: Sequence[FileLine]) -> Iterator[LineEdit]:
         own = self._file.lines

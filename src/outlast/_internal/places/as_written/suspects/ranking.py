@@ -12,6 +12,7 @@ from outlast._internal.places.as_written.suspects.edits import CandidateEdit, Ed
 from outlast._internal.places.as_written.suspects.files import LinedFile
 from outlast._internal.places.as_written.suspects.guards import changed_settings, changed_words
 from outlast._internal.places.as_written.suspects.names import HostNames
+from outlast._internal.results.history.diagnosis import QuotedLogLine, Severity
 
 _BY_SOURCE: Final = {
     EditSource.PEERS: 4,
@@ -34,6 +35,8 @@ _USUAL_LITERALS: Final = frozenset(
 )
 _LITERAL_CHARS_MIN: Final = 4
 _LOGS_OF_SUSPECT_PROGRAMS: Final = 3
+_NODE_PROGRAMS: Final = ("postgres", "patroni", "repmgrd", "pgpool", "pg_autoctl")
+"""A server and its manager share each duty of a node, so either may be the cause if the other is stuck."""
 
 
 class EvidenceScale:
@@ -42,8 +45,13 @@ class EvidenceScale:
     def __init__(self, clues: Clues, files: Sequence[LinedFile], names: HostNames) -> None:
         self._clues = clues
         self._names = names
-        self._messages = [names.mask(line.text) for line in clues.log_lines]
-        self._logging = {line.program for line in clues.log_lines[:_LOGS_OF_SUSPECT_PROGRAMS]}
+        self._messages = [(names.mask(line.text), self._trust(line)) for line in clues.log_lines]
+        self._programs = {clues.program}
+        for line in clues.log_lines[:_LOGS_OF_SUSPECT_PROGRAMS]:
+            if line.severity >= max(Severity.ERROR, clues.log_lines[0].severity):
+                self._programs.add(line.program)
+        if clues.program in ("", *_NODE_PROGRAMS):
+            self._programs.update(_NODE_PROGRAMS)
         self._frequency = Counter[str]()
         for text in {names.mask(line.text) for file in files for line in file.lines}:
             self._frequency.update(_find_words(text) | _find_literals(text))
@@ -55,10 +63,20 @@ class EvidenceScale:
     def weigh_evidence(self, candidate: CandidateEdit) -> float:
         """Weigh what points at the line itself: a trace, the review, or the words of a log."""
         pointers = max(map(self._weigh_pointers, candidate.edits))
-        return pointers + self._weigh_mentions(candidate.edits[0])
+        first = candidate.edits[0]
+        is_bystanders = first.file.programs and not self.is_of_stuck_program(first.file)
+        if is_bystanders and candidate.source is EditSource.DEFAULT:
+            return pointers
+        return pointers + self._weigh_mentions(first)
 
     def is_of_stuck_program(self, file: LinedFile) -> bool:
-        return self._clues.program in file.programs or not self._logging.isdisjoint(file.programs)
+        return not self._programs.isdisjoint(file.programs)
+
+    def _trust(self, line: QuotedLogLine) -> float:
+        """Other programs mostly warn of the injected fault itself."""
+        if line.severity >= Severity.ERROR:
+            return 1.0
+        return 0.7 if line.program == self._clues.program else 0.3
 
     def _weigh_place(self, edit: LineEdit) -> float:
         hosts = self._clues.hosts
@@ -87,14 +105,16 @@ class EvidenceScale:
             changed = self._names.mask(" ".join([*names[-1:], *changed_words(edit)]))
         literals = self._keep_rare(_find_literals(changed))
         words = self._keep_rare(_find_words(changed))
-        is_observed = literals & _find_literals(self._names.mask(self._clues.observed))
+        # The addresses and ports in that text only say where the probe went.
+        observed = literals & _find_literals(self._clues.observed)
+        is_observed = any(not literal[0].isdigit() for literal in observed)
         weights = [_QUOTED if is_observed else 0.0]
-        for rank, message in enumerate(self._messages):
+        for rank, (message, trust) in enumerate(self._messages):
             if literals & _find_literals(message):
                 weight = _QUOTED
             else:
                 weight = min(len(words & _find_words(message)), _QUOTED - 1)
-            weights.append(weight * _RANK_DECAY**rank)
+            weights.append(weight * trust * _RANK_DECAY**rank)
         return max(weights)
 
     def _keep_rare(self, terms: set[str]) -> set[str]:

@@ -23,8 +23,8 @@ _LINES_PER_LOG: Final = 15
 RECURRING_S: Final = 10.0
 PAUSE_S_MAX: Final = 20.0
 """The longest pause in a message that still keeps recurring. PgBouncer retries a login after 15 s."""
-_SAME_HOST_POINTS: Final = 3
-_SAME_PROGRAM_POINTS: Final = 2
+_SAME_HOST_POINTS: Final = 2
+_SAME_PROGRAM_POINTS: Final = 3
 
 _WORD_WITH_DIGIT: Final = r"\b[^\W\d]*\d[\w.:/-]*"
 _WARNING: Final = re.compile(r"(?i)\b(warn(ing)?|is down)\b")
