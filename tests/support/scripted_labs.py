@@ -19,6 +19,7 @@ from outlast._internal.results.checkers.base import Evidence, Verdict, worst
 from outlast._internal.results.history.coverage import HostDuty
 from outlast._internal.results.report.findings import CheckResult
 from outlast._internal.results.report.run_report import OpCounts
+from outlast._internal.results.report.two_primaries import TwoPrimaries
 
 
 @dataclass(frozen=True)
@@ -104,6 +105,7 @@ def report_of(drill: DrillSpec, run: Happening) -> RunEnd:
         ops=OpCounts(100, run.acked, 0, 0, 0, ok_writes=run.acked),
         acked_lost=run.lost,
         two_writers_s=run.two_writers_s,
+        two_primaries=(TwoPrimaries(("a", "b"), 20.0, 22.0, ("a", "b"), ()),) if run.two_writers_s else (),
         outage_s=run.outage_s,
         replicas_equal=run.rejoins,
         transitions=tuple(

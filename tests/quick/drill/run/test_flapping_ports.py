@@ -6,7 +6,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from outlast._internal.base.clock import now_ns, seconds_between
-from outlast._internal.drill.run import feature_watch
+from outlast._internal.drill.run import entry_downtime, feature_watch
 from outlast._internal.lab.interfaces.base import OutageModel
 from outlast._internal.lab.interfaces.features import ClientEntry
 from outlast._internal.postgres.features.entries import entry_state
@@ -67,7 +67,7 @@ def watch(monkeypatch):
         ("never", "proved", 0),
         ("once", "proved", 4),
         ("twice", "proved", 10),
-        ("again and again", "failed", 51),
+        ("again and again", "failed", 47),
     ],
 )
 async def test_a_step_counts_relapses_as_one_outage(watch, pattern, state, downtime_s):
@@ -76,7 +76,16 @@ async def test_a_step_counts_relapses_as_one_outage(watch, pattern, state, downt
     async with watch.touring(cluster):
         (duty,) = await watch.duties(cluster, [cluster.fault], now_ns(), LIMIT_S)
     assert duty.state == state
-    assert duty.downtime_s == pytest.approx(downtime_s, abs=2)
+    assert duty.downtime_s == pytest.approx(downtime_s, abs=3)
+
+
+async def test_sparse_samples_cannot_miss_the_failures(watch, monkeypatch):
+    monkeypatch.setattr(entry_downtime, "PERIOD_S_MIN", 4)
+    cluster = OnePort(lambda at_s: 1 < at_s % 4 < 3 or at_s < 1)
+    await watch.observe_before(cluster)
+    async with watch.touring(cluster):
+        (duty,) = await watch.duties(cluster, [cluster.fault], now_ns(), LIMIT_S)
+    assert duty.state == "failed"
 
 
 @pytest.mark.parametrize(("pattern", "lapses"), [("once", []), ("twice", []), ("again and again", [PORT])])

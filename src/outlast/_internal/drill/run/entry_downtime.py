@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
 from collections import defaultdict
 from collections.abc import AsyncIterator, Iterable
 from dataclasses import dataclass
@@ -18,6 +19,8 @@ from outlast._internal.results.history.history import STEADY_S
 
 PERIOD_S_MIN: Final = 1.0
 SAMPLES_PER_S_MAX: Final = 3
+_PAUSE_S: Final = 0.5
+_PAUSE_AFTER_RELAPSE_S: Final = 0.25
 PROMPT_S_MAX: Final = 1.5
 """A probe that takes longer has waited out an outage, for example in a pooler's queue."""
 
@@ -91,6 +94,22 @@ class EntryDowntimes:
             for outage in self._outages(route, since_ns)
         ]
         return round(max(lengths_s, default=0.0), 1)
+
+    async def stays_up(self, entry: ClientEntry, since_ns: int, confirm_s: float) -> bool:
+        """Probe an entry that has failed since some time, until it is steady or fails again.
+
+        The regular samples are too far apart for that: they can all fall between the failures.
+        """
+        outages = [outage for outage in self._outages(entry.route, since_ns) if outage.has_failures]
+        if not outages or entry.sample is None:
+            return True
+        has_relapsed = len(outages) > 1 or outages[-1].has_relapsed
+        pause_s = _PAUSE_AFTER_RELAPSE_S if has_relapsed else _PAUSE_S
+        for _ in range(math.ceil((STEADY_S if has_relapsed else confirm_s) / pause_s)):
+            state, _ = await asyncio.gather(self.recorded(entry.route, entry.sample), asyncio.sleep(pause_s))
+            if not state.level:
+                return False
+        return True
 
     def is_steady(self, route: str, since_ns: int, confirm_s: float) -> bool:
         """Return whether service has lasted since the last failure: for ``confirm_s``, or longer after a relapse."""

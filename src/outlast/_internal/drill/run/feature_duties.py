@@ -14,7 +14,7 @@ from outlast._internal.base.wording import joined
 from outlast._internal.drill.run.entry_downtime import EntryDowntimes
 from outlast._internal.drill.run.unaided import confirmation_s
 from outlast._internal.lab.interfaces.base import Cluster
-from outlast._internal.lab.interfaces.features import ShowsFeatures
+from outlast._internal.lab.interfaces.features import ClientEntry, ShowsFeatures
 from outlast._internal.results.history.coverage import WHOLE_CLUSTER, HostDuty
 from outlast._internal.results.history.features import FeatureKind, FeatureState, duty_of
 from outlast._internal.results.history.history import STEADY_S, FaultRecord
@@ -110,27 +110,42 @@ class FeatureDuties:
             self._downtimes.is_paused = False
         judged = [duty for duty in duties if duty]
         if active:
-            judged = await asyncio.gather(*(self._confirm(duty, step) for duty in judged))
+            watches: dict[str, asyncio.Task[bool]] = {}
+            judged = await asyncio.gather(*(self._confirm(duty, step, watches) for duty in judged))
         self._visited.add(view.primary)
         if not affected and any(state.position and state.name not in self.failed for state in wanted):
             await self._features.managed_slots()
         return judged
 
-    async def _confirm(self, duty: HostDuty, step: _StepEnd) -> HostDuty:
-        """Watch a sampled entry that has recovered under a fault, and fail it unless its service becomes steady."""
+    async def _confirm(
+        self, duty: HostDuty, step: _StepEnd, watches: dict[str, asyncio.Task[bool]]
+    ) -> HostDuty:
+        """Watch a sampled entry that has recovered under a fault, and fail it unless its service becomes steady.
+
+        Entries with the same route share one of the ``watches``.
+        """
         if duty.state != "proved" or duty.downtime_s is None:
             return duty
         state = next(state for state in self._before.values() if duty_of(state.kind, state.name) == duty.duty)
         entry = self._entries[state.name]
-        async for _since_ns in step.attempts(max(step.left_s, ENTRY_WAIT_S_MIN) + STEADY_S):
-            if self._downtimes.is_steady(entry.route, step.since_ns, confirmation_s(step.limit_s)):
-                break
-        else:
+        if entry.route not in watches:
+            watches[entry.route] = asyncio.create_task(self._becomes_steady(entry, step))
+        try:
+            is_steady = await watches[entry.route]
+        except ClusterError as error:
+            return _duty(state, f"it could not be observed: {error.message}")
+        if not is_steady:
             detail = f"it never worked for {STEADY_S:g} s without failing again"
             duty = self._failure(
                 replace(state, level=0, detail=detail, node=await entry.culprit()), step.when
             )
         return replace(duty, downtime_s=self._downtimes.longest_s(entry.route, step.since_ns))
+
+    async def _becomes_steady(self, entry: ClientEntry, step: _StepEnd) -> bool:
+        async for _since_ns in step.attempts(max(step.left_s, ENTRY_WAIT_S_MIN)):
+            if await self._downtimes.stays_up(entry, step.since_ns, confirmation_s(step.limit_s)):
+                return True
+        return False
 
     async def _judged(self, before: FeatureState, step: _StepEnd) -> HostDuty | None:
         try:

@@ -46,7 +46,7 @@ class TwoPrimaries:
     start_s: float
     end_s: float
     committed: tuple[str, ...] | None
-    synchronous: tuple[str, ...]
+    synchronous: tuple[str, ...] = ()
 
     @property
     def summary(self) -> str:
@@ -68,7 +68,7 @@ class TwoPrimaries:
         return f"{text}; only {self.committed[0]} acknowledged writes; {why}"
 
     def to_document(self) -> dict[str, JSON]:
-        return document_of(self, "nodes start_s end_s committed summary")
+        return document_of(self, "nodes start_s end_s committed synchronous summary")
 
 
 def two_primaries(history: History) -> tuple[TwoPrimaries, ...]:
