@@ -124,7 +124,15 @@ def test_the_stuck_programs_line_comes_before_harmless_differences(plant):
         (POOLER, "pool_mode", "stats_period = 9\nmax_db_connections = 1\npool_mode"),
     )
     found = hypotheses(directory, "no more connections allowed (max_db_connections)", program="pgbouncer")
-    assert [entry.lines[0].text for entry in found[:2]] == ["max_db_connections = 1", "stats_period = 9"]
+    assert [entry.lines[0].text for entry in found if entry.is_named] == ["max_db_connections = 1"]
+    assert found[0].is_named and len([entry for entry in found if entry.settings]) >= 4
+
+
+def test_a_units_step_that_a_log_names_is_tried_but_left_to_the_user(plant):
+    directory = plant("patroni", ("**/patroni.service", "[Service]", "[Service]\nExecStartPre=/bin/false"))
+    (only,) = hypotheses(directory, "at /etc/systemd/system/patroni.service:2 failed", program="patroni")
+    assert (only.lines[0].text, len(only.settings)) == ("ExecStartPre=/bin/false", 3)
+    assert "better to correct it" in only.reservation
 
 
 def test_a_mistake_on_every_host_gets_the_default_on_every_host(plant):
@@ -146,8 +154,9 @@ def test_only_a_long_timer_is_guessed_at_and_only_after_a_wait(plant, has_waited
 
 def test_a_traced_line_is_named_although_every_host_has_it():
     traced = ScriptLine("db2", "/etc/repmgr/promote.sh", 6, "It failed.")
-    (only,) = hypotheses(CLUSTERS / "repmgr", script_lines=(traced,))
-    assert (only.settings, only.lines[0].text) == ({}, "ssh root@pool systemctl reload pgbouncer")
+    failed, caller = hypotheses(CLUSTERS / "repmgr", script_lines=(traced,))
+    assert (caller.settings, caller.lines[0].line) == ({}, 10)
+    assert (failed.settings, failed.lines[0].text) == ({}, "ssh root@pool systemctl reload pgbouncer")
 
 
 def test_an_edit_joins_a_known_remedy_in_the_same_file(plant):

@@ -18,9 +18,8 @@ from outlast._internal.lab.interfaces.assessment import Hypothesis
 from outlast._internal.results.history.diagnosis import LineSpan
 
 _SIDE_BY_SIDE: Final = 3
-_LONE_FAVOURITES: Final = 2
-_BATCH_SIZE_MAX: Final = 9
-_WAVES_MAX: Final = 3
+_BATCH_SIZE_MAX: Final = 12
+_WAVES_MAX: Final = 2
 """How many sets of batches are tried before the search gives up. Narrowing a cure does not count."""
 
 Batch = Sequence[Hypothesis]
@@ -155,13 +154,13 @@ def _failed_duties(run: RunOutcome) -> set[str]:
 def _form_batches(hypotheses: Sequence[Hypothesis]) -> list[Batch]:
     """Keep the order of the evidence.
 
-    A favourite runs alone, so that it needs no narrowing. It also joins its batch, in case it cures only with others.
+    The favourite runs alone, so that it needs no narrowing. It also joins its batch, in case it cures only with others.
     """
     batches: list[Batch] = []
     open_batches: dict[str, list[Hypothesis]] = {}
     for rank, hypothesis in enumerate(hypotheses):
         batch = open_batches.get(hypothesis.batch)
-        if not hypothesis.batch or (rank < _LONE_FAVOURITES and hypothesis.is_named):
+        if not hypothesis.batch or (rank == 0 and hypothesis.is_named):
             batches.append([hypothesis])
         if not hypothesis.batch:
             continue
@@ -170,8 +169,7 @@ def _form_batches(hypotheses: Sequence[Hypothesis]) -> list[Batch]:
         else:
             open_batches[hypothesis.batch] = [hypothesis]
             batches.append(open_batches[hypothesis.batch])
-    distinct = [batch for index, batch in enumerate(batches) if batch not in batches[:index]]
-    return sorted(distinct, key=lambda batch: hypotheses.index(batch[min(len(batch) - 1, _LONE_FAVOURITES)]))
+    return [batch for index, batch in enumerate(batches) if batch not in batches[:index]]
 
 
 def _rewrites_a_line_of(hypothesis: Hypothesis, batch: Batch) -> bool:

@@ -22,6 +22,14 @@ def gather_clues(finding: Confirmed, passing: Sequence[RunOutcome]) -> Clues:
     for duty in run.duties:
         if duty.state == "failed":
             hosts += [duty.host, *duty.label.split()]
+    # The other findings of the same run are usually symptoms of the same mistake.
+    related = [explain(other, passing) for kind, other in run.found.items() if kind is not finding.kind]
+    log_lines = list(occurrence.log_lines)
+    script_lines = list(occurrence.script_lines)
+    for other in related:
+        hosts.append(other.stuck_host)
+        log_lines[1:1] = other.log_lines[:1]
+        script_lines += other.script_lines
     hosts += [experiment.failure.host, *(line.host for line in occurrence.log_lines[:1])]
     members = {member.name for member in experiment.spec.members()}
     warned = set()
@@ -34,8 +42,8 @@ def gather_clues(finding: Confirmed, passing: Sequence[RunOutcome]) -> Clues:
         hosts=tuple(host for host in dict.fromkeys(hosts) if host in members),
         program=occurrence.stuck_program,
         observed=occurrence.summary,
-        log_lines=occurrence.log_lines,
-        script_lines=occurrence.script_lines,
+        log_lines=tuple(dict.fromkeys(log_lines)),
+        script_lines=tuple(dict.fromkeys(script_lines)),
         warned_lines=frozenset(warned) if run.has_failed_duty else frozenset(),
         is_unexplained=not is_about_data
         and not occurrence.script_lines

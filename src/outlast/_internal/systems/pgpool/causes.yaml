@@ -12,7 +12,7 @@ changes:
 steps:
   detection: {log: pgpool, match: 'health check failed on node|execute command: '}
   # Pgpool-II holds no election: its failover command chooses a standby and promotes it.
-  election: {log: pgpool, match: 'execute command: '}
+  election: &failed-over {log: pgpool, match: 'execute command: '}
 
 rules:
   - id: failover-disallowed
@@ -58,6 +58,7 @@ rules:
     cause: Pgpool-II quarantined a server instead of failing over, because its watchdog had no quorum or no consensus.
     when:
       - {log: pgpool, match: 'is changed to quarantine node request by watchdog'}
+    unless: [*failed-over]  # a quarantine also precedes a consensus
     quote:
       - &check-failed {log: pgpool, match: 'health check failed on node \d+'}
     remedy:

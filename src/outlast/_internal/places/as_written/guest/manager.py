@@ -242,8 +242,10 @@ class UnitSupervisor:
         )
 
     async def _run(self, key: str) -> None:
-        for line in self.unit.all(key):
-            if (status := await processes.run(*self._launch(key, line))) and "-" not in command(line, {})[0]:
+        for directive in self.unit.directives.get(key, ()):
+            status = await processes.run(*self._launch(key, directive.value))
+            if status and "-" not in command(directive.value, {})[0]:
+                log("systemd", f"{key}= at {directive.path}:{directive.line} failed with status {status}")
                 raise _ExitedError(status)
 
     async def _shut_down(self) -> None:

@@ -17,6 +17,7 @@ from outlast._internal.places.as_written.steps.file_edits import FileEdit
 from outlast._internal.places.as_written.steps.owners import is_server_file, owner_of
 from outlast._internal.postgres.editing.diff import holds_secret
 
+NODE: Final = "node"
 _BYTES_MAX: Final = 200_000
 _SETTING: Final = re.compile(
     r"(?:- |export |Environment=\"?)?(?P<name>%?[A-Za-z_*][\w.-]*)(?:\s*=\s*|:\s+|:$|\s+|$)(?P<value>.*)"
@@ -131,7 +132,7 @@ def _find_role(stack: Stack, host: StackHost, programs: Sequence[str]) -> str:
         deployment.monitor and deployment.monitor.service.host is host
     ):
         return "arbiter"
-    return "node" if facts["port"] else " ".join(sorted(facts["units"]))
+    return NODE if facts["port"] else " ".join(sorted(facts["units"]))
 
 
 def _find_programs(host: StackHost, path: str) -> tuple[str, ...]:

@@ -38,7 +38,7 @@ _FEATURE: Final = re.compile(
 )
 _WORKS_BY_DEFAULT: Final = re.compile(r"max_replication_slots|service_promote_command")
 _UNIT_HOOK: Final = re.compile(r"(^|/)exec\w+$")
-_HARMLESS_PREPARATION: Final = re.compile(r"\S*\b(mkdir|chown|chmod|touch|sleep|install|ln|cp|rm) [^;&|]*")
+_HARMLESS_PREPARATION: Final = re.compile(r"\S*\b(mkdir|sleep) [^;&|]*")
 _SCRIPT_SAFEGUARD: Final = re.compile(
     r"(?i)fenc|stonith|ipmi|watchdog|softdog|poweroff|\bsync\b|synchronous|test ! -[ef]|\bcmp\b"
     r"|\bssh\b.*\b(stop|kill|del)\b"
@@ -96,8 +96,9 @@ def refusal_reason(candidate: CandidateEdit) -> str | None:
     return None
 
 
-def reservation(edit: LineEdit) -> str | None:
+def reservation(candidate: CandidateEdit) -> str | None:
     """Return why the user must decide on an edit that cures a failure, or None if it may go into the patch."""
+    edit = candidate.edits[0]
     file = edit.file
     paths = [] if file.is_script else list(changed_settings(edit))
     if any(_ACCESS.search(path) for path in (file.path, *paths)) or _ACCESS_VALUE.search(
@@ -108,8 +109,10 @@ def reservation(edit: LineEdit) -> str | None:
         return (
             "this line takes effect only when a host is set up, so running hosts need the same change by hand"
         )
-    if file.is_script and not edit.new:
-        return "that removes a step of your script, which may be there for a reason"
+    is_dispensable = candidate.peers and all(_HARMLESS_PREPARATION.fullmatch(line.value) for line in edit.old)
+    is_units_step = any(map(_UNIT_HOOK.search, paths)) and not is_dispensable
+    if (file.is_script or is_units_step) and not edit.new:
+        return "that step may be there for a reason, so it may be better to correct it"
     return None
 
 
@@ -162,6 +165,5 @@ def _removes_feature(path: str, old: str | None, new: str | None, source: EditSo
     if is_off(old) or not (new is None or is_off(new) or does_nothing):
         return False
     if _UNIT_HOOK.search(path):
-        is_own_step = path.endswith("execstart") or _HARMLESS_PREPARATION.fullmatch(old or "")
-        return not (is_own_step and source is EditSource.PEERS)
+        return path.endswith(("execstart", "execreload")) and source is not EditSource.PEERS
     return bool(_FEATURE.search(path)) and not _WORKS_BY_DEFAULT.search(path)

@@ -14,7 +14,7 @@ from outlast._internal.lab.interfaces.assessment import Clues, Hypothesis
 from outlast._internal.places.as_written.reading.reader import stack_of
 from outlast._internal.places.as_written.section import facts_of
 from outlast._internal.places.as_written.suspects.edits import CandidateEdit, EditSource, LineEdit
-from outlast._internal.places.as_written.suspects.files import FileLine, LinedFile, read_lined_files
+from outlast._internal.places.as_written.suspects.files import NODE, FileLine, LinedFile, read_lined_files
 from outlast._internal.places.as_written.suspects.guards import (
     changed_settings,
     is_off,
@@ -23,7 +23,7 @@ from outlast._internal.places.as_written.suspects.guards import (
 )
 from outlast._internal.places.as_written.suspects.names import HostNames
 from outlast._internal.places.as_written.suspects.peers import compare_with_peers
-from outlast._internal.places.as_written.suspects.ranking import TELLING, TRACED, EvidenceScale
+from outlast._internal.places.as_written.suspects.ranking import TELLING, TRACED, EvidenceScale, is_inert
 from outlast._internal.places.as_written.suspects.shared_lines import list_shared_edits
 from outlast._internal.results.history.diagnosis import SuspectLine
 
@@ -59,7 +59,8 @@ class FileSuspects:
         self._files = read_lined_files(stack)
         self._names = HostNames(stack)
         # The first primary is set up differently from its standbys by design.
-        compared = [file for file in self._files if file.path != FIRST_BOOT]
+        founder = next((file for file in self._files if file.path == FIRST_BOOT and file.role == NODE), None)
+        compared = [file for file in self._files if file is not founder]
         candidates = [*compare_with_peers(compared, self._names), *list_shared_edits(compared, self._names)]
         distinct: dict[str, CandidateEdit] = {}
         for candidate in sorted(candidates, key=lambda candidate: candidate.source.value):
@@ -103,13 +104,19 @@ def _form_hypothesis(candidate: CandidateEdit, scale: EvidenceScale, clues: Clue
     if refusal:
         reason += f" No edit was tried, because {refusal}."
     edits = sorted(candidate.edits, key=lambda edit: edit.file.host not in clues.hosts[:1])
-    is_near = first.file.host in clues.hosts or scale.is_of_stuck_program(first.file)
+    if is_odd:
+        is_near = first.file.host in clues.hosts or scale.is_of_stuck_program(first.file)
+        is_named = is_quoted or (is_near and not is_inert(candidate))
+    elif clues.script_lines:
+        is_named = scale.calls_failed_script(first)
+    else:
+        is_named = is_quoted
     return Hypothesis(
         lines=tuple(_name_edited_line(edit, reason) for edit in edits),
         settings={} if refusal else candidate.settings,
         action="" if refusal else _describe_action(edits[0]),
-        reservation=reservation(first) or "",
-        is_named=(is_quoted or is_near) if is_odd else (is_quoted and not clues.script_lines),
+        reservation=reservation(candidate) or "",
+        is_named=is_named,
         is_quoted=is_quoted,
         batch=_choose_batch(candidate, is_odd=is_odd, is_quoted=is_quoted),
     )
@@ -121,7 +128,7 @@ def _is_timer(edit: LineEdit) -> bool:
 
 def _is_worth_a_guess(candidate: CandidateEdit) -> bool:
     """Return whether to try a default although nothing points at its line. A timer must be long enough to matter."""
-    if candidate.source is not EditSource.DEFAULT:
+    if candidate.source is not EditSource.DEFAULT or is_inert(candidate):
         return False
     for path, (old, new) in changed_settings(candidate.edits[0]).items():
         if old is None or new is not None or is_off(old):
@@ -134,7 +141,7 @@ def _is_worth_a_guess(candidate: CandidateEdit) -> bool:
 def _choose_batch(candidate: CandidateEdit, *, is_odd: bool, is_quoted: bool) -> str:
     if is_odd:
         return candidate.source.name
-    return "" if is_quoted else candidate.edits[0].file.path
+    return "" if is_quoted else " ".join(candidate.edits[0].file.programs)
 
 
 def _give_reason(candidate: CandidateEdit, *, is_quoted: bool) -> str:

@@ -22,7 +22,15 @@ _BY_SOURCE: Final = {
 }
 TRACED: Final = 10.0
 """The weight of a script's line that was seen to fail."""
+_LOGGED_PLACE: Final = 7.0
 _QUOTED: Final = 4.0
+_INERT_PENALTY: Final = 5.0
+_INERT: Final = re.compile(
+    r"(?i)(^|[/_.])log(_|$|ger)(?!dir|hints|threshold)|verbose|stats|description|_cost|work_mem"
+    r"|cache_size|vacuum|track_(io|fun)|retention|(^|/)echo$"
+)
+"""Matches the settings for logging and tuning in which hosts often differ, and that seldom affect a failover."""
+_PLACE: Final = re.compile(r"(/[\w@./-]+)(?::|\"? line )(\d+)")
 _WARNED: Final = 3.0
 TELLING: Final = 2.0
 """The weight of direct evidence from which a line is named, although no host differs in it."""
@@ -46,6 +54,10 @@ class EvidenceScale:
         self._clues = clues
         self._names = names
         self._messages = [(names.mask(line.text), self._trust(line)) for line in clues.log_lines]
+        self._logged_places: set[tuple[str, int]] = set()
+        for line in clues.log_lines:
+            if line.host in clues.hosts and line.severity >= Severity.ERROR:
+                self._logged_places.update((path, int(number)) for path, number in _PLACE.findall(line.text))
         self._programs = {clues.program}
         for line in clues.log_lines[:_LOGS_OF_SUSPECT_PROGRAMS]:
             if line.severity >= max(Severity.ERROR, clues.log_lines[0].severity):
@@ -58,7 +70,10 @@ class EvidenceScale:
 
     def weigh(self, candidate: CandidateEdit) -> float:
         nearness = max(map(self._weigh_place, candidate.edits))
-        return _BY_SOURCE[candidate.source] + nearness + self.weigh_evidence(candidate)
+        evidence = self.weigh_evidence(candidate)
+        if evidence < _QUOTED and is_inert(candidate):
+            evidence -= _INERT_PENALTY
+        return _BY_SOURCE[candidate.source] + nearness + evidence
 
     def weigh_evidence(self, candidate: CandidateEdit) -> float:
         """Weigh what points at the line itself: a trace, the review, or the words of a log."""
@@ -76,7 +91,7 @@ class EvidenceScale:
         """Other programs mostly warn of the injected fault itself."""
         if line.severity >= Severity.ERROR:
             return 1.0
-        return 0.7 if line.program == self._clues.program else 0.3
+        return 0.7 if line.program in (self._clues.program, *_NODE_PROGRAMS) else 0.3
 
     def _weigh_place(self, edit: LineEdit) -> float:
         hosts = self._clues.hosts
@@ -94,8 +109,18 @@ class EvidenceScale:
         for traced in self._clues.script_lines:
             if traced.path == edit.file.path and edit.file.host in ("", traced.host):
                 return TRACED if traced.line in numbers else TRACED / 2
-        is_warned = any((edit.file.origin, number) in self._clues.warned_lines for number in numbers)
-        return _WARNED if is_warned else 0
+        if self.calls_failed_script(edit):
+            return _QUOTED
+        for number in numbers:
+            if (edit.file.path, number) in self._logged_places:
+                return _LOGGED_PLACE
+            if (edit.file.origin, number) in self._clues.warned_lines:
+                return _WARNED
+        return 0
+
+    def calls_failed_script(self, edit: LineEdit) -> bool:
+        text = " ".join(line.text for line in edit.old)
+        return any(traced.path in text for traced in self._clues.script_lines)
 
     def _weigh_mentions(self, edit: LineEdit) -> float:
         if edit.has_secret:
@@ -119,6 +144,11 @@ class EvidenceScale:
 
     def _keep_rare(self, terms: set[str]) -> set[str]:
         return {term for term in terms if self._frequency[term] <= _COMMON_LINES}
+
+
+def is_inert(candidate: CandidateEdit) -> bool:
+    paths = changed_settings(candidate.edits[0])
+    return bool(paths) and all(map(_INERT.search, paths))
 
 
 def _find_words(text: str) -> set[str]:

@@ -32,14 +32,17 @@ _ERROR: Final = re.compile(
     r"(?i)\b(\w*error|fatal|panic|critical|alert|failed|refused|denied|cannot|could not|unable to"
     r"|no such|not found|does not|is not a)\b"
 )
+_MILD_LEVEL: Final = re.compile(r'"level":"(warn|info)"|\bINFO\b')
 _LOST_PEER: Final = re.compile(
     r"(?i)connection (refused|reset|to database failed)|timed out|\btimeout\b|no route to|closed the connection"
     r"|unable to (ping|(re)?connect)|request failed to|no server available|broken pipe|client lost"
+    r"|failed to (connect to PostgreSQL|check replication)|get_query_result|health check failed|unable to determine"
 )
 """Matches the errors that any lost peer causes, so that the fault alone may explain them."""
 _ROUTINE: Final = re.compile(
     r"read-only transaction|database system is|administrator command|STATEMENT:|\.s\.PGSQL|^File \"|^raise "
     r"|\.history|cannot stat .*[0-9A-F]{24}|MaxRetryError|failed in logger|usermap|Loop time exceeded|request stats"
+    r"|shadow information|exited with code 143"
 )
 """Matches what sound hosts also log around a failover. A single drill has no passing run to learn that from."""
 _UNIT_STATE: Final = re.compile(r"(?P<unit>\S+)\.service is (?P<state>active|inactive|failed)")
@@ -98,7 +101,7 @@ def summarise_logs(
 def _select_new(lines: Sequence[QuotedLogLine], known: Mapping[str, float]) -> Iterator[QuotedLogLine]:
     last_outputs = _last_outputs_of_failed_units(lines)
     for line in lines:
-        if line in last_outputs:
+        if line in last_outputs and not _LOST_PEER.search(line.text):
             yield replace(line, severity=Severity.FATAL)
         elif is_new(line, known):
             yield line
@@ -168,7 +171,8 @@ def _severity(text: str) -> Severity:
     is_error = _ERROR.search(text)
     if not (is_error or _WARNING.search(text)) or _ROUTINE.search(text):
         return Severity.INFO
-    return Severity.ERROR if is_error and not _LOST_PEER.search(text) else Severity.WARNING
+    is_mild = _LOST_PEER.search(text) or _MILD_LEVEL.search(text)
+    return Severity.ERROR if is_error and not is_mild else Severity.WARNING
 
 
 def _measure_templates(lines: Iterable[QuotedLogLine]) -> dict[str, float]:
