@@ -5,6 +5,7 @@ import contextlib
 import os
 import re
 import signal
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -12,14 +13,17 @@ import psycopg
 import pytest
 import skips
 from plain_servers import plain_servers
-from program import outlast
+from program import outlast, outlast_in_process
 from strangers import BIN, write_json
 from waiting import until
 
 from outlast._internal.base.clock import now_ns
-from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.errors import AbortedError, ClusterError
+from outlast._internal.drill.run.cluster_subject import ClusterSubject
+from outlast._internal.experiments.suites import suite
 from outlast._internal.lab.clusters import lookup
 from outlast._internal.places.attached import consumer_warnings
+from outlast._internal.postgres.features.consumers import consumer_again
 from outlast._internal.postgres.servers.timeline_marks import TIMELINE_TABLE
 
 pytestmark = [pytest.mark.lab, pytest.mark.xdist_group("side-effects")]
@@ -27,6 +31,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.xdist_group("side-effects")]
 UPGRADING = Path(__file__).parents[4] / "docs" / "upgrading.md"
 OTHER_PLUGIN = "$libdir/pgoutput"
 """The bundled server has only pgoutput. Under this name, Outlast takes it for another plugin."""
+MAY_HAVE_RECEIVED = "may have received Outlast's rows"
 AUDIT = (
     "CREATE TABLE audit (tag text)",
     "CREATE FUNCTION audit() RETURNS event_trigger LANGUAGE plpgsql SECURITY DEFINER "
@@ -127,7 +132,7 @@ def test_a_publication_of_named_tables_is_reached_only_by_logical_messages(serve
     assert run_workload(servers).code == 0
     assert "wal_bytes" in run_workload(servers, wal_bytes=100).err
     assert_order_arrives(servers, 2)
-    interrupted, at_risk = asyncio.run(consumer_warnings.consumer_caveats(cluster))
+    interrupted, at_risk, _ = asyncio.run(consumer_warnings.consumer_caveats(cluster))
     assert "the consumer warehouse" in interrupted
     assert "slot warehouse does not exist on db2" in at_risk
 
@@ -227,12 +232,19 @@ def test_a_consumer_that_hangs_does_not_count_as_streaming(servers, user):
 
 
 @contextlib.contextmanager
-def aborted_load(servers, cause, workload="append"):
-    """Run the block while a workload writes, and expect the run to be aborted and cleaned up."""
+def running_load(servers, workload="append"):
+    """Run the block while a workload writes, and yield the future of the command's result."""
     writes = "SELECT 1 FROM pg_stat_activity WHERE application_name = 'outlast_load' AND query ~ 'INSERT|UPDATE|COMMIT'"
     with ThreadPoolExecutor() as pool:
         load = pool.submit(outlast, "load", workload, "--lab", "shop", "--duration", "30", "--rate", "500/s")
         until(lambda: load.done() or servers.sql(writes), "the workload")
+        yield load
+
+
+@contextlib.contextmanager
+def aborted_load(servers, cause, workload="append"):
+    """Run the block while a workload writes, and expect the run to be aborted and cleaned up."""
+    with running_load(servers, workload) as load:
         yield
     done = load.result()
     assert done.code == 2 and cause in " ".join(done.err.split()), done
@@ -280,11 +292,8 @@ def test_writes_that_a_brief_slot_has_blocked_are_not_downtime(servers):
 
 def test_a_slot_that_appears_on_a_standby_ends_the_run(servers):
     attach(servers)
-    create = f"SELECT pg_create_logical_replication_slot('late', '{OTHER_PLUGIN}')"
-    with aborted_load(servers, "the logical slot late"), ThreadPoolExecutor() as pool:
-        creation = pool.submit(servers.sql, create, node="db2")
-        until(lambda: servers.sql("SELECT pg_log_standby_snapshot()") and creation.done(), "the slot")
-        creation.result()
+    with aborted_load(servers, "the logical slot late"):
+        add_consumer(servers, "standby slot")
 
 
 async def test_the_tours_markers_are_written_only_until_a_slot_appears(servers):
@@ -296,3 +305,121 @@ async def test_the_tours_markers_are_written_only_until_a_slot_appears(servers):
     servers.sql(f"SELECT pg_create_logical_replication_slot('late', '{OTHER_PLUGIN}')")
     with pytest.raises(ClusterError, match="rolled back its own write"):
         await markers.write("db1")
+
+
+@pytest.mark.parametrize(("user", "event"), [("postgres", "ddl_command_start"), ("app", "sql_drop")])
+def test_no_cleanup_fires_a_new_event_trigger_and_the_printed_sql_works(servers, user, event):
+    servers.sql(*AUDIT)
+    attach(servers, user=user)
+    with running_load(servers) as load:
+        if user == "postgres":
+            servers.sql("ALTER ROLE outlast_load LOGIN")
+        servers.sql(f"CREATE EVENT TRIGGER late ON {event} EXECUTE FUNCTION audit()")
+    assert load.result().code == 2
+    outlast("down", "--lab", "shop")
+    printed = set()
+    for done in (
+        load.result(),
+        run_workload(servers),
+        outlast("detach", "shop"),
+        outlast("detach", "shop", "--force"),
+    ):
+        assert "the cleanup would fire the event trigger late" in done.out + done.err, done
+        printed.add(re.search(r"DROP .*", done.out + done.err)[0])
+    assert servers.sql("SELECT * FROM audit") == []
+    assert servers.sql("SELECT 1 FROM pg_roles WHERE rolname = 'outlast_load' AND rolcanlogin") == []
+
+    (statements,) = printed
+    servers.run("psql", "-X", "-d", servers.dsn("db1", user=user), "-c", statements)
+    assert servers.sql("SELECT to_regnamespace('outlast_load'), to_regrole('outlast_load')") == [(None, None)]
+
+
+def test_a_leftover_schema_is_dropped_once_the_event_trigger_is_allowed(servers):
+    cluster = attach(servers)
+    asyncio.run(cluster.prepare_load())
+    servers.sql(
+        *AUDIT, "CREATE EVENT TRIGGER late ON sql_drop WHEN TAG IN ('drop owned') EXECUTE FUNCTION audit()"
+    )
+    with pytest.raises(AbortedError, match="the event trigger late"):
+        asyncio.run(cluster.prepare_load())
+    assert "--allow side-effects" in outlast("detach", "shop").err
+    assert servers.sql("SELECT * FROM audit") == []
+    assert outlast("attach", "shop", "--allow", "side-effects").code == 0
+    assert "removed schema" in outlast("detach", "shop").out
+
+
+def test_the_loss_of_one_consumer_among_namesakes_names_its_node(servers, tmp_path):
+    cluster = attach(servers)
+    for name in ("first", "second"):
+        (tmp_path / name).mkdir()
+    senders = "SELECT pid FROM pg_stat_replication WHERE application_name = 'barman' AND state = 'streaming'"
+    on_standby = f"{servers.dsn('db2', user='postgres')} application_name=barman"
+    argv = [servers.programs / "pg_receivewal", "-n", "-d", on_standby, "-D", tmp_path / "second"]
+    with (
+        servers.client("pg_receivewal", "barman", "-D", tmp_path / "first"),
+        subprocess.Popen(argv) as second,
+    ):
+        try:
+            until(lambda: servers.sql(senders, node="db2"), "the second consumer")
+            (before,) = asyncio.run(cluster.streaming_consumers())
+        finally:
+            second.kill()
+        after = consumer_again(before, asyncio.run(cluster.streaming_consumers()))
+    assert after.detail == "it had 2 live connections before, and now has 1 (missing: 1 on db2)"
+
+
+def test_the_plan_and_doctor_warn_against_new_slots(servers):
+    attach(servers, "faults=all")
+    for done in (
+        outlast("doctor", "--lab", "shop"),
+        outlast("drill", "by-hand", "--lab", "shop", "--dry-run"),
+    ):
+        assert "Do not create logical slots or publications" in " ".join((done.out + done.err).split()), done
+
+
+def add_consumer(servers, kind):
+    if kind == "publication":
+        servers.sql("CREATE PUBLICATION late FOR TABLES IN SCHEMA outlast_load")
+    elif kind == "own table":
+        servers.sql(
+            "CREATE TABLE outlast_load.own ()",
+            "ALTER TABLE outlast_load.own OWNER TO outlast_load",
+            "CREATE PUBLICATION late FOR TABLE outlast_load.own",
+        )
+    else:
+        create = f"SELECT pg_create_logical_replication_slot('late', '{OTHER_PLUGIN}')"
+        with ThreadPoolExecutor() as pool:
+            creation = pool.submit(servers.sql, create, node="db2")
+            until(lambda: servers.sql("SELECT pg_log_standby_snapshot()") and creation.done(), "the slot")
+            creation.result()
+
+
+@pytest.mark.parametrize("kind", ["standby slot", "publication", "own table"])
+def test_a_consumer_that_appears_as_the_clients_stop_leaves_no_verdict(servers, monkeypatch, kind):
+    attach(servers)
+    monkeypatch.setattr(ClusterSubject, "load_ended", lambda *_: add_consumer(servers, kind))
+    done = outlast_in_process("load", "append", "--lab", "shop", "--duration", "1", "--rate", "20/s")
+    assert done.code == 2 and MAY_HAVE_RECEIVED in done.err, done
+
+
+def test_a_consumer_that_appears_as_a_suites_test_ends_leaves_no_verdict(servers, monkeypatch):
+    attach(servers)
+    monkeypatch.setattr(suite, "require_lab_tasks", lambda _: add_consumer(servers, "standby slot"))
+    done = outlast_in_process("suite", "failover", "--only", "roles", "--lab", "shop", "--json")
+    assert done.code == 2 and MAY_HAVE_RECEIVED in done.out, done
+
+
+def test_blocked_writes_are_not_downtime_if_the_primary_then_dies(servers, monkeypatch):
+    def block_and_crash(*_):
+        servers.stop("db2")  # so that only the clients know of the guard's errors
+        servers.sql(f"SELECT pg_create_logical_replication_slot('late', '{OTHER_PLUGIN}')")
+        log = servers.folder / "db1.log"
+        until(lambda: log.read_text().count("ERROR:  Outlast rolled back") > 3, "blocked writes")
+        servers.stop("db1")
+
+    attach(servers, outage_s=1)
+    monkeypatch.setattr(ClusterSubject, "load_began", block_and_crash)
+    done = outlast_in_process("load", "append", "--lab", "shop", "--duration", "1", "--rate", "20/s")
+    servers.start("db1")
+    servers.start("db2")
+    assert done.code == 2 and MAY_HAVE_RECEIVED in done.err, done

@@ -35,7 +35,12 @@ from outlast._internal.lab.interfaces.hooks import LeavesNodesDown
 from outlast._internal.lab.interfaces.hops import StuckHop
 from outlast._internal.lab.interfaces.kept_probes import keeping_probes
 from outlast._internal.lab.interfaces.remote import CollectsLogs, require_sound_route
-from outlast._internal.lab.interfaces.safety import ConfinesLoad, GuardsFaults, within_limits
+from outlast._internal.lab.interfaces.safety import (
+    ConfinesLoad,
+    GuardsFaults,
+    WatchesSideEffects,
+    within_limits,
+)
 from outlast._internal.lab.interfaces.supervisor import supervise_lab_tasks
 from outlast._internal.lab.interfaces.wait import wait_for, wait_until_ready
 from outlast._internal.results.checkers.availability.rejoin import back_in_service, last_healing_ns
@@ -223,6 +228,8 @@ class ClusterSubject(Subject):
 
     async def judge(self, record: RunRecord, more: More | None) -> RunResult:
         """Read the data back from the cluster, check the history, and store the run."""
+        if isinstance(self.cluster, WatchesSideEffects):
+            await self.cluster.abort_on_side_effects(self.folder / RECORDINGS)
         lateness = self.watch.lateness(self.fault_late_s, self.observer.look_s)
         record = replace(
             record,

@@ -14,6 +14,7 @@ Tests that need the same cluster share one lab, until a test does not pass or le
 from __future__ import annotations
 
 import asyncio
+import sys
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
@@ -71,7 +72,7 @@ from outlast._internal.experiments.suites.fast_forward import (
 from outlast._internal.experiments.suites.labs import SuiteLabs
 from outlast._internal.lab.clusters import lifecycle, lookup
 from outlast._internal.lab.interfaces.registry import is_external
-from outlast._internal.lab.interfaces.safety import ConfinesLoad
+from outlast._internal.lab.interfaces.safety import ConfinesLoad, WatchesSideEffects
 from outlast._internal.lab.interfaces.service import SERVICES, with_kinds
 from outlast._internal.lab.interfaces.supervisor import require_lab_tasks
 from outlast._internal.lab.interfaces.wait import wait_until_ready
@@ -443,6 +444,10 @@ async def _check(
                 findings = list(await check.run(Stage(subject(suite, cluster), request.seed, request.say)))
             finally:
                 require_lab_tasks(cluster.lab.folder)
+                if isinstance(cluster, WatchesSideEffects) and not isinstance(
+                    sys.exception(), asyncio.CancelledError
+                ):
+                    await cluster.abort_on_side_effects()
     except asyncio.CancelledError:
         if not findings:
             raise

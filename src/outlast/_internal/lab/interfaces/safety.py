@@ -104,6 +104,15 @@ class ConfinesLoad(Protocol):
 
 
 @runtime_checkable
+class WatchesSideEffects(Protocol):
+    """A cluster on which a test's writes must not reach the user's other systems."""
+
+    async def abort_on_side_effects(self, recordings: Path | None = None) -> None:
+        """Raise AbortedError if they may have. Call this after the last write, and before the verdict."""
+        ...
+
+
+@runtime_checkable
 class ExaminesItself(Protocol):
     """A cluster with its own read-only checks, which replace the lab checks of ``outlast doctor --lab``."""
 

@@ -13,7 +13,7 @@ from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis
 from outlast._internal.lab.interfaces.base import HasLeaderRecord, NodeView, Role
 from outlast._internal.places.attached.client_path import route_trouble, unit_trouble
 from outlast._internal.places.attached.cluster import AttachedServers
-from outlast._internal.places.attached.consumer_warnings import endangered_slots
+from outlast._internal.places.attached.consumer_warnings import decoding_caveats
 from outlast._internal.places.attached.failover_checks import examine_failover
 from outlast._internal.places.attached.host_facts import observe_nodes
 from outlast._internal.places.attached.machines import Machines
@@ -62,7 +62,7 @@ async def examine_attached(cluster: AttachedServers) -> list[Diagnosis]:
 async def _logical_slots(cluster: AttachedServers) -> list[Diagnosis]:
     try:
         return [
-            Diagnosis("logical slots", CheckState.NOTE, caveat) for caveat in await endangered_slots(cluster)
+            Diagnosis("logical slots", CheckState.NOTE, caveat) for caveat in await decoding_caveats(cluster)
         ]
     except ClusterError:
         return []  # the other checks report a server that does not answer

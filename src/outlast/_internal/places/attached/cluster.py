@@ -89,6 +89,8 @@ class AttachedServers(FeaturedServers):
         self.has_schema = False
         self.has_write_guard = False
         """Whether the workload's schema has the trigger of ``write_guard``."""
+        self.new_side_effects = ""
+        """The side effects that have appeared since the schema was created, even if they are gone again."""
         self.empty_backup_nodes: set[str] = set()
         """The nodes on which this command has last seen pg_autoctl's backup_directory empty."""
         self._reply_watches: dict[int, consumers.ReplyWatch] = {}

@@ -14,6 +14,7 @@ from outlast._internal.base.errors import ClusterError, OutlastError
 from outlast._internal.base.timeout_scaling import unscaled
 from outlast._internal.base.wording import joined
 from outlast._internal.lab.interfaces.wait import wait_for
+from outlast._internal.places.attached import write_guard
 from outlast._internal.places.attached.cluster import AttachedServers
 from outlast._internal.postgres.features.consumers import consumer_again
 from outlast._internal.results.history.features import FeatureState
@@ -33,7 +34,18 @@ async def consumer_caveats(cluster: AttachedServers) -> list[str]:
     if consumers := await cluster.streaming_consumers(skips_down=True):
         names = joined([consumer.name for consumer in consumers])
         caveats.append(f"The failures interrupt {names}. A run fails unless the streaming resumes by itself.")
-    return [*caveats, *await endangered_slots(cluster)]
+    return [*caveats, *await decoding_caveats(cluster)]
+
+
+async def decoding_caveats(cluster: AttachedServers) -> list[str]:
+    """Return the sentences about logical decoding for a plan and for ``outlast doctor``. Raises ClusterError."""
+    caveats = await endangered_slots(cluster)
+    rows_by_node = await cluster.query_nodes(write_guard.IS_NEEDED)
+    if any(rows_by_node.values()) and not cluster.is_scratch_copy:
+        caveats.append(
+            "Do not create logical slots or publications during a run: they could pass on Outlast's rows."
+        )
+    return caveats
 
 
 async def endangered_slots(cluster: AttachedServers) -> list[str]:

@@ -142,6 +142,12 @@ class AttachedCluster(AttachedServers):
         await self._logs.find_sources()
         await enforce_limits(self, recordings, work)
 
+    async def abort_on_side_effects(self, recordings: Path | None = None) -> None:
+        """Raise AbortedError if a consumer or an event trigger has appeared that the user has not allowed."""
+        from outlast._internal.places.attached.side_effects import abort_on_side_effects
+
+        await abort_on_side_effects(self, recordings=recordings)
+
     def reserve(self, *, faults: bool) -> AbstractAsyncContextManager[None]:
         """Reserve the cluster for a with block, and clean up afterwards."""
         from outlast._internal.places.attached.session import session

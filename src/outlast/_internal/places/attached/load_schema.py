@@ -15,8 +15,9 @@ from typing import Any, Final
 from psycopg import sql
 
 from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.wording import joined
 from outlast._internal.places.attached import write_guard
-from outlast._internal.places.attached.spec import LOAD_NAME
+from outlast._internal.places.attached.spec import LOAD_NAME, SIDE_EFFECTS
 from outlast._internal.postgres.servers.timeline_marks import SEES_REPLICATION, TIMELINE_TABLE
 from outlast._internal.postgres.servers.views import Connection
 
@@ -38,9 +39,22 @@ _TABLES: Final = (
     f"SELECT format('%I.%I', schemaname, tablename) FROM pg_tables WHERE schemaname = '{LOAD_NAME}'"
 )
 SIZE_BYTES: Final = f"SELECT coalesce(sum(pg_total_relation_size(name)), 0)::int8 FROM ({_TABLES}) AS t(name)"
+_DROP_TRIGGERS: Final = """
+SELECT quote_ident(evtname) FROM pg_event_trigger
+WHERE evtenabled IN ('A', CASE current_setting('session_replication_role') WHEN 'replica' THEN 'R' ELSE 'O' END)
+  AND evtevent NOT IN ('login', 'table_rewrite') AND (evttags IS NULL OR evttags && %s::text[])
+ORDER BY 1
+"""
+_CAN_LOG_IN: Final = f"SELECT 1 FROM pg_roles WHERE rolname = '{LOAD_NAME}' AND rolcanlogin"
 
 
-async def create(primary: Connection, members: Collection[str]) -> bool:
+class EventTriggerError(UnavailableError):
+    """The schema was kept, because dropping it would fire an event trigger. The message has the SQL to drop it."""
+
+    is_skippable = False
+
+
+async def create(primary: Connection, members: Collection[str], *, may_fire_triggers: bool = False) -> bool:
     """Create the workload's schema, replacing any that an earlier run left. Return whether a new role owns it.
 
     If the user may not create roles, the user owns the schema instead. Raises UnavailableError if the user may not
@@ -70,7 +84,7 @@ async def create(primary: Connection, members: Collection[str]) -> bool:
                 "it",
                 hint=f"rename that {kind}",
             )
-    await drop(primary)
+    await drop(primary, may_fire_triggers=may_fire_triggers)
     async with primary.transaction():
         if creates_roles:
             await primary.execute(f"CREATE ROLE {LOAD_NAME} NOLOGIN")
@@ -88,22 +102,51 @@ async def create(primary: Connection, members: Collection[str]) -> bool:
     return bool(creates_roles)
 
 
-async def drop(primary: Connection) -> list[str]:
+async def drop(primary: Connection, *, may_fire_triggers: bool = False) -> list[str]:
     """Drop the schema and the role if Outlast created them, and return what was dropped.
 
-    If another object depends on them, this raises psycopg.Error and drops nothing.
+    Raises:
+        psycopg.Error: Another object depends on them, so nothing was dropped.
+        EventTriggerError: An event trigger would fire, and ``may_fire_triggers`` is not set.
     """
     ours = [kind for kind, comment in await _rows(primary, _EXISTING) if comment == MARK]
+    if not ours:
+        return []
+    has_role = "role" in ours
+    statements = await _drop_sql(primary, has_role=has_role)
+    if not may_fire_triggers:
+        await _refuse_event_triggers(primary, statements, has_role=has_role)
     async with primary.transaction():
-        if "role" in ours:
-            await primary.execute(f"DROP OWNED BY {LOAD_NAME} RESTRICT")
-            await primary.execute(f"DROP ROLE {LOAD_NAME}")
-        elif ours:
-            if tables := ", ".join(name for (name,) in await _rows(primary, _TABLES)):
-                await primary.execute(f"DROP TABLE {tables} RESTRICT")
-            await primary.execute(write_guard.DROP)
-            await primary.execute(f"DROP SCHEMA {LOAD_NAME} RESTRICT")
+        await primary.execute(statements.encode())
     return [f"{kind} {LOAD_NAME}" for kind in ours]
+
+
+async def _drop_sql(primary: Connection, *, has_role: bool) -> str:
+    if has_role:
+        return f"DROP OWNED BY {LOAD_NAME} RESTRICT; DROP ROLE {LOAD_NAME};"
+    statements = f"{write_guard.DROP}; DROP SCHEMA {LOAD_NAME} RESTRICT;"
+    if tables := ", ".join(name for (name,) in await _rows(primary, _TABLES)):
+        return f"DROP TABLE {tables} RESTRICT; {statements}"
+    return statements
+
+
+async def _refuse_event_triggers(primary: Connection, statements: str, *, has_role: bool) -> None:
+    """If the drop would fire an event trigger, keep the role from logging in, and raise EventTriggerError."""
+    tags = ["DROP OWNED"] if has_role else ["DROP TABLE", "DROP FUNCTION", "DROP SEQUENCE", "DROP SCHEMA"]
+    cursor = await primary.execute(_DROP_TRIGGERS, [tags])
+    triggers = [f"the event trigger {name}" for (name,) in await cursor.fetchall()]
+    if not triggers:
+        return
+    kept = f"the schema {LOAD_NAME}"
+    if has_role:
+        kept += " and its role, which cannot log in"
+        if await _rows(primary, _CAN_LOG_IN):
+            await primary.execute(f"ALTER ROLE {LOAD_NAME} NOLOGIN")  # roles have no event triggers
+    raise EventTriggerError(
+        f"the cleanup would fire {joined(triggers)}, so Outlast has left {kept}. If firing does no harm, run this "
+        f"on the primary, in the database {primary.info.dbname}:\n  {statements}",
+        hint=f"or add --allow {SIDE_EFFECTS} to outlast attach, and then run outlast detach",
+    )
 
 
 async def active_clients(primary: Connection) -> int:

@@ -114,7 +114,7 @@ async def enforce_limits(cluster: AttachedServers, recordings: Path, work: Corou
     began_ns = now_ns()
     nodes = [node.name for node in cluster.spec.nodes]
     watches = [_watch(cluster, recordings), _watch_tunnels(cluster, began_ns)]
-    watches += [_watch_side_effects(cluster, node) for node in nodes]
+    watches += [_watch_side_effects(cluster, node, recordings) for node in nodes]
     tasks = [asyncio.create_task(coroutine) for coroutine in (work, *watches)]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
@@ -123,19 +123,19 @@ async def enforce_limits(cluster: AttachedServers, recordings: Path, work: Corou
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
     if cluster.has_write_guard:
-        await abort_on_side_effects(cluster, nodes)  # first, because blocked writes cause other errors
+        # This comes first, because blocked writes cause other errors.
+        await abort_on_side_effects(cluster, recordings=recordings)
     for task in done:
         task.result()
     _check_tunnels(cluster, began_ns)
     await _sample(cluster, recordings)  # a server may have restarted since the last sample
-    await abort_on_side_effects(cluster, nodes)
 
 
-async def _watch_side_effects(cluster: AttachedServers, node: str) -> None:
+async def _watch_side_effects(cluster: AttachedServers, node: str, recordings: Path) -> None:
     """Keep checking one node, so that a node that hangs does not delay the check of another."""
     while True:
         await asyncio.sleep(EVERY_S if cluster.has_write_guard else _SURVEY_EVERY_S)
-        await abort_on_side_effects(cluster, [node])
+        await abort_on_side_effects(cluster, [node], recordings=recordings)
 
 
 async def _watch_tunnels(cluster: AttachedServers, since_ns: int) -> None:

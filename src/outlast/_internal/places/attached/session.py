@@ -30,12 +30,17 @@ from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.places.attached import load_schema
 from outlast._internal.places.attached.cluster import IN_SCHEMA, AttachedServers
 from outlast._internal.places.attached.consumer_warnings import watch_consumers
-from outlast._internal.places.attached.side_effects import guard_writes, refuse_side_effects
+from outlast._internal.places.attached.side_effects import (
+    abort_on_side_effects,
+    guard_writes,
+    refuse_side_effects,
+)
 from outlast._internal.places.attached.spec import (
     ATTACHED_NAME,
     LOAD_NAME,
     LOCAL,
     NO_PASSWORD,
+    SIDE_EFFECTS,
     AttachedSpec,
     attached,
 )
@@ -177,10 +182,11 @@ async def prepare_load(cluster: AttachedServers) -> None:
     """Create the workload's schema once per session, and find out whether clients are confined to it.
 
     Raises UnavailableError if a workload is not allowed or not possible, and ClusterError if there is no
-    primary.
+    primary. Raises AbortedError if a side effect has appeared since the schema was created.
     """
     cluster.attached.require("load")
     if cluster.has_schema:
+        await abort_on_side_effects(cluster)  # the next workload begins by dropping the last one's tables
         return
     await _verify_load(cluster)
     user = conninfo_to_dict(cluster.attached.clients).get("user")
@@ -204,7 +210,9 @@ async def prepare_load(cluster: AttachedServers) -> None:
             with contextlib.suppress(ClusterError):  # a standby is down; a drill asks again when it starts
                 cluster.consumers_before_schema = await cluster.streaming_consumers()
             write_atomic(cluster.lab.folder / SCHEMA_NOTE, "", synced=True)
-            creating = load_schema.create(primary, [str(user)] if user else [])
+            creating = load_schema.create(
+                primary, [str(user)] if user else [], may_fire_triggers=_may_fire_triggers(cluster)
+            )
             has_role = await within(primary, creating, scaled(SQL_TIMEOUT_S))
             await within(primary, guard_writes(cluster, primary, has_role=has_role), scaled(SQL_TIMEOUT_S))
     except (psycopg.Error, OSError) as error:
@@ -236,7 +244,8 @@ def check_relayed(spec: WorkloadSpec, attached: AttachedSpec, working: Sequence[
 async def remove_schema(cluster: AttachedServers, wait_s: float) -> list[str]:
     """Drop the workload's schema and role, whichever machine created them, and return what was dropped.
 
-    Raises ClusterError on failure, and UnavailableError while another workload is running.
+    Raises ClusterError on failure, and UnavailableError while another workload is running or if an event trigger
+    would fire without consent.
 
     Args:
         wait_s: How long to wait for a primary.
@@ -245,12 +254,17 @@ async def remove_schema(cluster: AttachedServers, wait_s: float) -> list[str]:
         async with await _primary(cluster, wait_s) as primary:
             if not cluster.has_schema:
                 await _wait_until_unused(primary)
-            dropped = await within(primary, load_schema.drop(primary), scaled(SQL_TIMEOUT_S))
+            dropping = load_schema.drop(primary, may_fire_triggers=_may_fire_triggers(cluster))
+            dropped = await within(primary, dropping, scaled(SQL_TIMEOUT_S))
     except (psycopg.Error, OSError) as error:
         raise ClusterError(one_line(error)) from error
     cluster.has_schema = False
     (cluster.lab.folder / SCHEMA_NOTE).unlink(missing_ok=True)
     return dropped
+
+
+def _may_fire_triggers(cluster: AttachedServers) -> bool:
+    return cluster.is_scratch_copy or cluster.attached.allows(SIDE_EFFECTS)
 
 
 async def node_names(cluster: AttachedServers) -> dict[str, str]:
@@ -337,6 +351,9 @@ async def _clean_up(cluster: AttachedServers) -> None:
         return
     try:
         await remove_schema(cluster, min(cluster.model.outage_s, _CLEAN_UP_WAIT_S))
+    except load_schema.EventTriggerError as error:
+        cluster.has_schema = False  # the user may drop it, so the next session starts afresh
+        LOG.warning("warning: %s\nhint: %s", error.message, error.hint)
     except OutlastError as error:
         LOG.warning(
             "warning: could not drop the schema %s: %s\nhint: run outlast detach --lab %s to remove it",

@@ -10,21 +10,26 @@ import asyncio
 import contextlib
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any, Final
 
 from outlast._internal.base.errors import AbortedError, ClusterError, UnavailableError
 from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis
 from outlast._internal.places.attached import write_guard
 from outlast._internal.places.attached.cluster import AttachedServers
-from outlast._internal.places.attached.spec import SIDE_EFFECTS, AttachedSpec
+from outlast._internal.places.attached.spec import LOAD_NAME, SIDE_EFFECTS, AttachedSpec
 from outlast._internal.postgres.servers.views import Connection
+from outlast._internal.results.history.connections import read_attempts
 
 _CHECK: Final = "side effects"
 
 # pgoutput sends only the rows of publications, but it can send every logical message. Other plugins send everything,
 # unless their consumer asks for a filter, which the server does not show.
-_LISTENERS: Final = """
+_LISTENERS: Final = f"""
 SELECT 'publication', quote_ident(pubname) FROM pg_publication WHERE puballtables
+UNION ALL
+SELECT 'published table', quote_ident(pubname) FROM pg_publication_tables JOIN pg_publication USING (pubname)
+WHERE schemaname = '{LOAD_NAME}' AND NOT puballtables
 UNION ALL
 SELECT CASE plugin WHEN 'pgoutput' THEN 'pgoutput slot' ELSE 'slot' END, format('%s (%s)', slot_name, plugin)
 FROM pg_replication_slots WHERE database = current_database() AND plugin <> ''
@@ -40,6 +45,7 @@ WHERE evtenabled <> 'D' AND evtevent NOT IN ('login', 'table_rewrite') AND (evtt
 """
 _EFFECTS: Final = {
     "publication": "the publication {} is FOR ALL TABLES, so its subscribers would stop at the workload's first row",
+    "published table": "the publication {} includes the workload's tables, so its subscribers would stop",
     "slot": "the logical slot {} would pass the workload's rows to its consumer",
     "pgoutput slot": "the logical slot {} could pass the messages of wal_bytes to its consumer",
     "hidden slots": "{} may not read pg_replication_slots, so an unseen consumer could receive the workload's rows",
@@ -53,10 +59,12 @@ class SideEffect:
 
     Attributes:
         is_harmful: Whether it is known to break something, so that no permission allows it.
+        has_consumer: Whether it passes on rows, which an event trigger does not.
     """
 
     description: str
     is_harmful: bool
+    has_consumer: bool
 
 
 async def find_side_effects(cluster: AttachedServers, *, emits_messages: bool = False) -> list[SideEffect]:
@@ -75,7 +83,10 @@ def _effects(listeners: Iterable[tuple[Any, ...]], *, emits_messages: bool = Fal
     effects = []
     for kind, name in sorted(listeners):
         if kind != "pgoutput slot" or emits_messages:
-            effects.append(SideEffect(_EFFECTS[kind].format(name), is_harmful=kind == "publication"))
+            is_harmful = kind in ("publication", "published table")
+            effects.append(
+                SideEffect(_EFFECTS[kind].format(name), is_harmful, has_consumer=kind != "event trigger")
+            )
     return effects
 
 
@@ -97,6 +108,7 @@ async def refuse_side_effects(cluster: AttachedServers, *, emits_messages: bool 
 async def guard_writes(cluster: AttachedServers, primary: Connection, *, has_role: bool) -> None:
     """Install the ``write_guard`` in the workload's new schema, if the primary's WAL can be decoded."""
     cluster.has_write_guard = False
+    cluster.new_side_effects = ""
     cursor = await primary.execute(write_guard.IS_NEEDED)
     if await cursor.fetchone() and not cluster.is_scratch_copy:
         cluster.has_write_guard = await write_guard.install(
@@ -104,23 +116,58 @@ async def guard_writes(cluster: AttachedServers, primary: Connection, *, has_rol
         )
 
 
-async def abort_on_side_effects(cluster: AttachedServers, nodes: Sequence[str]) -> None:
-    """Raise AbortedError if these nodes show an effect that is not allowed, or that the guard has blocked a write."""
+async def abort_on_side_effects(
+    cluster: AttachedServers, nodes: Sequence[str] = (), *, recordings: Path | None = None
+) -> None:
+    """Raise AbortedError if an effect that is not allowed has appeared, or if the guard has blocked a write.
+
+    Args:
+        nodes: The nodes to ask. The default is all of them.
+        recordings: The clients' recordings, which show blocked writes even after the primary has died.
+    """
     if cluster.is_scratch_copy:
         return
-    has_blocked = cluster.has_write_guard and await _available_rows(cluster, nodes, write_guard.HAS_BLOCKED)
+    all_nodes = [node.name for node in cluster.spec.nodes]
+    if not cluster.new_side_effects:
+        cause = await _new_side_effects(cluster, nodes or all_nodes, recordings)
+        if not cause:
+            return
+        cluster.new_side_effects = cause
+        if cluster.has_write_guard:
+            # The clients go on until the faults are healed. Another node's watch may end the run meanwhile.
+            await asyncio.shield(_available_rows(cluster, all_nodes, write_guard.BLOCK))
+    raise AbortedError(
+        f"aborted, because this is new since the run began: {cluster.new_side_effects}",
+        hint="this is not a failure of the cluster; see docs/guides/in-place.md#subscribers-and-other-consumers",
+    )
+
+
+async def _new_side_effects(cluster: AttachedServers, nodes: Sequence[str], recordings: Path | None) -> str:
+    """Describe what has appeared, and what it may have received. Return "" if nothing has."""
+    has_blocked = cluster.has_write_guard and await _has_blocked(cluster, nodes, recordings)
     refused = _refused(_effects(await _available_rows(cluster, nodes, _LISTENERS)), cluster.attached)
     if not refused and not has_blocked:
-        return
-    if cluster.has_write_guard and not has_blocked:
-        # The clients go on until the faults are healed.
-        await _available_rows(cluster, [node.name for node in cluster.spec.nodes], write_guard.BLOCK)
+        return ""
     cause = _describe(refused) or "a logical slot or a publication that would pass on the workload's writes"
-    raise AbortedError(
-        f"aborted, because this is new since the run began: {cause}",
-        hint="this is not a failure of the cluster; for what can have reached a consumer, see "
-        "docs/guides/in-place.md#subscribers-and-other-consumers",
-    )
+    if has_blocked or any(effect.has_consumer for effect in refused):
+        return (
+            f"{cause}. The consumer may have received Outlast's rows, so check its data and its log for "
+            f"the schema {LOAD_NAME}"
+        )
+    return cause
+
+
+async def _has_blocked(cluster: AttachedServers, nodes: Sequence[str], recordings: Path | None) -> bool:
+    if await _available_rows(cluster, nodes, write_guard.HAS_BLOCKED):
+        return True
+    if recordings is None or not recordings.exists():
+        return False
+    # imported lazily: `outlast doctor` does not need NumPy
+    from outlast._internal.results.history.reading import recorded_errors
+
+    errors = recorded_errors(recordings)
+    errors.update(attempt.error for attempt in read_attempts(recordings.parent))
+    return any(write_guard.MESSAGE in error for error in errors)
 
 
 async def _available_rows(cluster: AttachedServers, nodes: Sequence[str], query: str) -> set[tuple[Any, ...]]:

@@ -22,6 +22,7 @@ _BLOCKED: Final = f"{LOAD_NAME}.outlast_blocked"
 _CHECK: Final = f"{LOAD_NAME}.outlast_check"
 _TRIGGER: Final = f"{LOAD_NAME}.outlast_guard"
 
+MESSAGE: Final = "Outlast rolled back its own write"
 IS_NEEDED: Final = "SELECT 1 WHERE current_setting('wal_level') = 'logical'"
 HAS_BLOCKED: Final = f"SELECT 1 FROM {_BLOCKED} WHERE is_called"
 BLOCK: Final = f"SELECT setval('{_BLOCKED}', 1) WHERE NOT pg_is_in_recovery()"
@@ -44,7 +45,7 @@ CREATE SEQUENCE {_BLOCKED};
 CREATE FUNCTION {_CHECK}(written oid) RETURNS void LANGUAGE plpgsql AS $$ BEGIN
   IF EXISTS ({HAS_BLOCKED}) OR {{is_passed_on}} THEN
     PERFORM setval('{_BLOCKED}', 1);
-    RAISE 'Outlast rolled back its own write, because a new consumer could receive it';
+    RAISE '{MESSAGE}, because a new consumer could receive it';
   END IF;
 END $$;
 CREATE FUNCTION {_TRIGGER}() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN

@@ -7,7 +7,7 @@ A consumer may stream from any node, and may move to another.
 from __future__ import annotations
 
 import asyncio
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
@@ -137,9 +137,27 @@ def _possible_consumers(streams: Sequence[_Stream]) -> Sequence[_Stream]:
 def consumer_again(old: FeatureState, streaming: Sequence[FeatureState]) -> FeatureState:
     """Return the current state of a consumer that streamed earlier."""
     for state in streaming:
-        if state.name == old.name:
-            return state
-    return replace(old, level=0, detail="it streams from no node")
+        if state.name != old.name:
+            continue
+        if state.level < old.level:
+            return replace(state, detail=_describe_loss(old, state))
+        return state
+    return replace(old, level=0, detail="it streams from no node", sources=())
+
+
+def _describe_loss(old: FeatureState, new: FeatureState) -> str:
+    if not old.sources:
+        return f"{new.detail}, but reached {old.level} before"
+    before = Counter(old.sources)
+    after = Counter(new.sources)
+    counts = f"it had {plural(old.level, 'live connection')} before, and now has {new.level}"
+    if after - before:  # some have moved, so nothing shows which of them is missing
+        return f"{counts} (before: {_per_node(before)}; now: {_per_node(after)})"
+    return f"{counts} (missing: {_per_node(before - after)})"
+
+
+def _per_node(connections: Counter[str]) -> str:
+    return joined([f"{count} on {node}" for node, count in sorted(connections.items())])
 
 
 async def _streams(query_nodes: NodeQuery) -> list[_Stream]:
@@ -179,4 +197,5 @@ def _named_consumer(subject: str, streams: Sequence[_Stream]) -> FeatureState:
         len(streams),
         f"it has {plural(len(streams), 'live connection')} to {sources}",
         advice,
+        sources=tuple(stream.node for stream in streams),
     )

@@ -78,6 +78,7 @@ class FeatureState:
             because nothing reads from the slot. Otherwise "".
         is_required: Whether the user's files promise this broken feature, and no limit of the lab explains its state.
         lab_limit: What the lab lacks to use this broken port, database or login, or "".
+        sources: For a named consumer, the node of each of its connections.
     """
 
     kind: FeatureKind
@@ -91,6 +92,7 @@ class FeatureState:
     position: str = ""
     is_required: bool = False
     lab_limit: str = ""
+    sources: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -160,6 +160,14 @@ def live_counts(folder: Path) -> tuple[LiveCounts, ...]:
     return tuple(_count(path, tail) for path, tail in tails if tail is not None)
 
 
+def recorded_errors(folder: Path) -> set[str]:
+    """Return the distinct errors that the workers in ``folder`` have recorded. This reads only their name tables."""
+    errors: set[str] = set()
+    for path in recordings(folder):
+        errors.update(error for *_, error in _names(path / NAMES_FILE).tags if error)
+    return errors
+
+
 def recent_latencies_ms(folder: Path, since_ns: int) -> npt.NDArray[np.float64]:
     """Return the latencies, in ms, of the recent acknowledged operations that completed after ``since_ns``.
 
