@@ -135,6 +135,12 @@ def test_a_units_step_that_a_log_names_is_tried_but_left_to_the_user(plant):
     assert "better to correct it" in only.reservation
 
 
+def test_a_refused_password_that_differs_from_the_peers_ends_the_guessing(plant):
+    directory = plant("pgpool", ("db2/**/pool_passwd", "example-pool", "Zebra-774-x"))
+    (only,) = hypotheses(directory, "authentication failed", program="pgpool", is_unexplained=True)
+    assert only.lines[0].file.endswith("db2/etc/pgpool2/pool_passwd") and not only.settings
+
+
 def test_a_mistake_on_every_host_gets_the_default_on_every_host(plant):
     directory = plant(
         "repmgr", ("**/postgresql.conf", "port =", "default_transaction_read_only = on\nport =")

@@ -43,6 +43,9 @@ class RemedyChoice:
             if not included and any(_may_also_cure(part, finding) for part in self.parts):
                 return
             candidates = included or candidates
+        self._add_first_fitting(finding, candidates)
+
+    def _add_first_fitting(self, finding: Confirmed, candidates: Sequence[Remedy]) -> None:
         for candidate in candidates:
             chosen = (*self._earlier, *self.parts)
             if any(_undoes(finding.kind, candidate, part.finding.kind, part.remedy) for part in chosen):

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 
 from outlast._internal.assess.cases import Confirmed
 from outlast._internal.assess.fix import FixProposal
 from outlast._internal.assess.settling import differences_to_check
+from outlast._internal.assess.trials import Settings
 from outlast._internal.base.wording import sentence
 from outlast._internal.deployment.stack.patches import list_removed_lines, relative_name
 from outlast._internal.results.history.assessment import ConfigChange
@@ -24,20 +25,23 @@ def name_suspects(finding: Confirmed, proposal: FixProposal) -> tuple[SuspectLin
         return tuple(proposal.lines.list_suspects(finding))
     settings = proposal.offered.change.settings
     if settings and finding.is_cured_by(settings):
-        corrected = [
-            item for item in finding.predictions if _correction_key(item) in settings and item.has_patch
-        ]
-        return tuple(_name_item(item, finding, is_proved=True) for item in corrected)
+        return tuple(_list_corrected(finding, settings))
     items = finding.predictions
     if not experiment.place.has_labs and (finding.worst.has_failed_duty or experiment.failure.repeats):
         items += differences_to_check(finding.case.review, finding.worst, experiment)
-    predicted = [_name_item(item, finding) for item in items]
-    places = {suspect.place for suspect in predicted}
-    return (*predicted, *(line for line in proposal.lines.list_suspects(finding) if line.place not in places))
+    suspects: dict[str, SuspectLine] = {}
+    reviewed = [_name_item(item, finding) for item in items]
+    for suspect in (*reviewed, *proposal.lines.list_suspects(finding)):
+        suspects.setdefault(suspect.place, suspect)
+    return tuple(suspects.values())
 
 
-def _correction_key(item: ReviewItem) -> str:
-    return REVIEW_KEY if item.severity == "error" else f"{REVIEW_KEY}.{item.rule}"
+def _list_corrected(finding: Confirmed, settings: Settings) -> Iterator[SuspectLine]:
+    """Yield the lines that the review predicted a finding from, and that its cure corrects."""
+    for item in finding.predictions:
+        key = REVIEW_KEY if item.severity == "error" else f"{REVIEW_KEY}.{item.rule}"
+        if item.has_patch and key in settings:
+            yield _name_item(item, finding, is_proved=True)
 
 
 def _name_item(item: ReviewItem, finding: Confirmed, *, is_proved: bool = False) -> SuspectLine:

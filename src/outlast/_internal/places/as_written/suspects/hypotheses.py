@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from typing import Final
 
 from outlast._internal.base.config.cluster import ClusterSpec
@@ -73,7 +74,11 @@ class FileSuspects:
         for candidate in self._candidates:
             if hypothesis := _form_hypothesis(candidate, scale, clues):
                 weighed.append((scale.weigh(candidate), hypothesis))
-        return [hypothesis for _, hypothesis in sorted(weighed, key=lambda pair: -pair[0])]
+        ranked = [hypothesis for _, hypothesis in sorted(weighed, key=lambda pair: -pair[0])]
+        if clues.is_unexplained and ranked and ranked[0].is_quoted and not ranked[0].settings:
+            # The evidence points at a line that must not be edited, so guesses would only cost time.
+            return self.list_hypotheses(replace(clues, is_unexplained=False))
+        return ranked
 
     def _list_traced(self, clues: Clues) -> Iterator[Hypothesis]:
         for traced in clues.script_lines:
@@ -133,6 +138,8 @@ def _is_worth_a_guess(candidate: CandidateEdit) -> bool:
     for path, (old, new) in changed_settings(candidate.edits[0]).items():
         if old is None or new is not None or is_off(old):
             continue
+        if path.endswith("execstop") and re.search(r"\b(stop|kill)\b", old):
+            return False
         if _WITHOUT_USEFUL_DEFAULT.search(path) or (_TIMER.search(path) and not _LONG_TIME.search(old)):
             return False
     return True
@@ -153,7 +160,9 @@ def _give_reason(candidate: CandidateEdit, *, is_quoted: bool) -> str:
     peers = joined(candidate.peers)
     if not edit.new:
         return f"This line is absent on {peers}."
-    theirs = "another line" if edit.has_secret else _quote(edit.new)
+    if edit.has_secret:
+        return f"The file differs here from that of {peers}."
+    theirs = _quote(edit.new)
     if not edit.old:
         return f"On {peers}, {theirs} follows here."
     return f"The version of {peers} is {theirs}."

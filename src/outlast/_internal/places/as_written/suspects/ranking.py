@@ -30,6 +30,7 @@ _INERT: Final = re.compile(
     r"|cache_size|vacuum|track_(io|fun)|retention|(^|/)echo$"
 )
 """Matches the settings for logging and tuning in which hosts often differ, and that seldom affect a failover."""
+_REFUSED_PASSWORD: Final = re.compile(r"(?i)authentication failed|password")
 _PLACE: Final = re.compile(r"(/[\w@./-]+)(?::|\"? line )(\d+)")
 _WARNED: Final = 3.0
 TELLING: Final = 2.0
@@ -42,7 +43,7 @@ _USUAL_LITERALS: Final = frozenset(
     {"127.0.0.1", "0.0.0.0", "5432", "6432", "8008", "2379", "/bin", "/usr/bin", "/etc"}
 )
 _LITERAL_CHARS_MIN: Final = 4
-_LOGS_OF_SUSPECT_PROGRAMS: Final = 3
+_BEST_LINES: Final = 3
 _NODE_PROGRAMS: Final = ("postgres", "patroni", "repmgrd", "pgpool", "pg_autoctl")
 """A server and its manager share each duty of a node, so either may be the cause if the other is stuck."""
 
@@ -59,7 +60,7 @@ class EvidenceScale:
             if line.host in clues.hosts and line.severity >= Severity.ERROR:
                 self._logged_places.update((path, int(number)) for path, number in _PLACE.findall(line.text))
         self._programs = {clues.program}
-        for line in clues.log_lines[:_LOGS_OF_SUSPECT_PROGRAMS]:
+        for line in clues.log_lines[:_BEST_LINES]:
             if line.severity >= max(Severity.ERROR, clues.log_lines[0].severity):
                 self._programs.add(line.program)
         if clues.program in ("", *_NODE_PROGRAMS):
@@ -124,10 +125,10 @@ class EvidenceScale:
 
     def _weigh_mentions(self, edit: LineEdit) -> float:
         if edit.has_secret:
-            changed = "password authentication"
-        else:
-            names = [path.rpartition("/")[2] for path in changed_settings(edit)]
-            changed = self._names.mask(" ".join([*names[-1:], *changed_words(edit)]))
+            texts = [self._clues.observed, *(line.text for line in self._clues.log_lines[:_BEST_LINES])]
+            return _QUOTED if edit.new and any(map(_REFUSED_PASSWORD.search, texts)) else 0
+        names = [path.rpartition("/")[2] for path in changed_settings(edit)]
+        changed = self._names.mask(" ".join([*names[-1:], *changed_words(edit)]))
         literals = self._keep_rare(_find_literals(changed))
         words = self._keep_rare(_find_words(changed))
         # The addresses and ports in that text only say where the probe went.
