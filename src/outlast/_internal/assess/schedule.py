@@ -142,9 +142,13 @@ def list_wanted_runs(cases: Sequence[FailureCase], search: FixSearch) -> Iterato
         return
     proposal = search.propose()
     yield from proposal.experiments
+    has_extras = place.explores and not cannot_start(before)
+    if has_extras and proposal.is_final and any(case.first.is_running for case in proposal.retested):
+        # A trial's repeats follow each other, so they would outlast the list if they started after it.
+        yield from _list_optional_runs(cases, proposal)
     if proposal.fix:
         yield from _list_runs_for_fix(before, search, proposal)
-    if place.explores and not cannot_start(before):
+    if has_extras:
         yield from _list_optional_runs(cases, proposal)
 
 
@@ -176,7 +180,7 @@ def _list_runs_for_fix(
 
 
 def _list_optional_runs(cases: Sequence[FailureCase], proposal: FixProposal) -> Iterator[PendingTrial]:
-    """Yield the runs that use the room which the others leave."""
+    """Yield the runs without which an assessment is complete."""
     findings = [group[0] for group in grouped(cases, proposal.offered)]
     if proposal.fix:
         repeats = [repeat_for_frequency(finding) for finding in findings if finding.remedy(proposal.fix)]

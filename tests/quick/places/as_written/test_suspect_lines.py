@@ -135,6 +135,16 @@ def test_a_units_step_that_a_log_names_is_tried_but_left_to_the_user(plant):
     assert "better to correct it" in only.reservation
 
 
+def test_a_harmless_neighbour_in_a_script_is_an_edit_of_its_own(plant):
+    script = "db2/**/promote.sh"
+    directory = plant(
+        "repmgr", (script, "set -e", "set -e\necho $(date)"), (script, "y promote", "y promote -W")
+    )
+    first, second = hypotheses(directory)
+    assert (first.lines[0].line, second.lines[0].line) == (4, 3)
+    assert [LineSpan.from_key(key).count for key in first.settings] == [1]
+
+
 def test_a_refused_password_that_differs_from_the_peers_ends_the_guessing(plant):
     directory = plant("pgpool", ("db2/**/pool_passwd", "example-pool", "Zebra-774-x"))
     (only,) = hypotheses(directory, "authentication failed", program="pgpool", is_unexplained=True)

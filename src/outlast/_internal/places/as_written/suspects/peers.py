@@ -15,6 +15,8 @@ from outlast._internal.places.as_written.suspects.files import FileLine, LinedFi
 from outlast._internal.places.as_written.suspects.guards import is_off
 from outlast._internal.places.as_written.suspects.names import HostNames
 
+_CONTINUED: Final = re.compile(r"\b(if|then|else|fi|do|done|case|esac)\b|<<|[\\{}()|&;]$(?<!\w[})])")
+"""Matches a line of a script that may not make sense without its neighbours."""
 _WORD: Final = re.compile(r"[\w.]+")
 _SIMILARITY_MIN: Final = 0.75
 
@@ -106,7 +108,10 @@ class _FileComparison:
             gap = own[own_start - 1].index + 1 if own_start else 0
             if kind == "equal":
                 continue
-            if self._file.is_script or _is_one_substitution(old, new):
+            is_one_command = self._file.is_script and any(
+                _CONTINUED.search(line.text) for line in (*old, *new)
+            )
+            if is_one_command or _is_one_substitution(old, new, is_script=self._file.is_script):
                 yield LineEdit(self._file, old[0].index if old else gap, old, new)
             else:
                 yield from self._split(old, new, gap)
@@ -125,10 +130,15 @@ class _FileComparison:
             yield LineEdit(self._file, block[0].index, block, ())
 
 
-def _is_one_substitution(old: Sequence[FileLine], new: Sequence[FileLine]) -> bool:
-    """Return whether neighbouring lines all differ in the same name, such as an interface. That is one mistake."""
+def _is_one_substitution(old: Sequence[FileLine], new: Sequence[FileLine], *, is_script: bool) -> bool:
+    """Return whether neighbouring lines all differ in the same name, such as an interface. That is one mistake.
+
+    In a script, so is a single line that replaces another. Two settings with different names are two edits.
+    """
     if len(old) != len(new):
         return False
+    if len(old) == 1:
+        return is_script
     differences = set()
     for own, theirs in zip(old, new, strict=True):
         differences.add(frozenset(_WORD.findall(own.text)) ^ frozenset(_WORD.findall(theirs.text)))
