@@ -27,6 +27,7 @@ from outlast._internal.assess.settling import predicted_advice, predicted_cause
 from outlast._internal.assess.trials import Settings, Trial
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.base.wording import joined, sentence
+from outlast._internal.deployment.stack.patches import relative_name
 from outlast._internal.results.history.assessment import (
     DOWNTIME_KINDS,
     AssessedFinding,
@@ -108,7 +109,11 @@ def _confirmed(
     suspects = name_suspects(lead, proposal)
     if lead.predictions or (remedy and remedy.has_cured) or any(suspect.is_proved for suspect in suspects):
         sighting = replace(sighting, cause=sighting.cause.replace(UNDECIDED, "").strip())
-    if predicted := predicted_cause(lead.predictions):
+    predictions = lead.predictions
+    if proposal.lines.cure_of(lead):  # the experiment outranks a warning about another line
+        proved = {suspect.place for suspect in suspects}
+        predictions = [item for item in predictions if f"{relative_name(item.file)}:{item.line}" in proved]
+    if predicted := predicted_cause(predictions):
         sighting = replace(sighting, cause=f"{predicted} {sighting.cause}".rstrip())
     if not lead.is_risk and all(run.on_reused_lab for run in trial.showing(lead.kind)):
         sighting = replace(sighting, cause=f"{sighting.cause} {_ONLY_ON_REUSED_LAB}".lstrip())

@@ -1,5 +1,6 @@
 """A port that the workload does not use must also become steady while a fault lasts."""
 
+import asyncio
 from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
@@ -77,6 +78,20 @@ async def test_a_step_counts_relapses_as_one_outage(watch, pattern, state, downt
         (duty,) = await watch.duties(cluster, [cluster.fault], now_ns(), LIMIT_S)
     assert duty.state == state
     assert duty.downtime_s == pytest.approx(downtime_s, abs=3)
+
+
+async def test_a_port_that_keeps_hanging_is_not_steady(watch):
+    class HangingPort(OnePort):
+        async def probe(self):
+            if seconds_between(self.fault.started_ns, now_ns()) % 6 < 1:
+                await asyncio.sleep(4)
+            return await super().probe()
+
+    cluster = HangingPort(IS_DOWN["never"])
+    await watch.observe_before(cluster)
+    async with watch.touring(cluster):
+        (duty,) = await watch.duties(cluster, [cluster.fault], now_ns(), LIMIT_S)
+    assert duty.state == "failed"
 
 
 async def test_sparse_samples_cannot_miss_the_failures(watch, monkeypatch):

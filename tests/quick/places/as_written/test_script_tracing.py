@@ -223,3 +223,17 @@ def test_a_frequent_script_leaves_a_small_record_and_no_marks(tmp_path: Path) ->
     assert len(bench.trace(times=30)) == 1
     assert len(bench.records) <= 2 * REPEATS_MAX
     assert not any(path.is_file() for path in (tmp_path / "marks").iterdir())
+
+
+def test_a_script_that_waits_for_ever_names_its_loop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(script_calls, "SLOW_S", 1.0)
+    bench = Bench(tmp_path, "sh", "\nuntil [ -e ready ]; do\n  echo; sleep 0.05\ndone")
+    bench.mark()
+    with bench.watch, subprocess.Popen([bench.path], stdout=subprocess.PIPE, cwd=tmp_path) as process:
+        for _ in range(25):
+            process.stdout.readline()
+            bench.watch.poll()
+        process.kill()
+        process.wait(20)
+        (call,) = bench.calls()
+    assert [(step.text[:5], step.is_unfinished) for step in call.steps] == [("until", True)]

@@ -9,8 +9,8 @@ from many_entries import edit, spec_of
 from outlast._internal.deployment.formats.errors import NotEditableError
 from outlast._internal.deployment.stack.patches import patched
 from outlast._internal.lab.interfaces.assessment import Clues
-from outlast._internal.places.as_written.reading.reader import read_stack
-from outlast._internal.places.as_written.remedies.fixes import changes_of
+from outlast._internal.places.as_written.reading.reader import read_stack, stack_of
+from outlast._internal.places.as_written.remedies.fixes import changes_of, with_fix
 from outlast._internal.places.as_written.suspects.edits import apply_edits
 from outlast._internal.places.as_written.suspects.hypotheses import FileSuspects
 from outlast._internal.results.history.diagnosis import LineSpan, QuotedLogLine, ScriptLine, Severity
@@ -145,10 +145,22 @@ def test_a_harmless_neighbour_in_a_script_is_an_edit_of_its_own(plant):
     assert [LineSpan.from_key(key).count for key in first.settings] == [1]
 
 
+def test_a_stray_line_with_a_password_is_removed_in_a_lab_but_never_shown(plant):
+    directory = plant(
+        "repmgr", (SERVER, "port =", "primary_conninfo = 'host=db1 password=Zebra-774-x'\nport =")
+    )
+    (only,) = hypotheses(directory)
+    fixed = with_fix(spec_of(directory), only.settings)
+    assert "secret" in only.reservation and "Zebra" not in repr((only, fixed.sections))
+    assert "primary_conninfo" not in stack_of(fixed).hosts[1].text("/etc/postgresql/15/main/postgresql.conf")
+
+
 def test_a_refused_password_that_differs_from_the_peers_ends_the_guessing(plant):
     directory = plant("pgpool", ("db2/**/pool_passwd", "example-pool", "Zebra-774-x"))
-    (only,) = hypotheses(directory, "authentication failed", program="pgpool", is_unexplained=True)
-    assert only.lines[0].file.endswith("db2/etc/pgpool2/pool_passwd") and not only.settings
+    found = hypotheses(directory, "authentication failed", program="pgpool", is_unexplained=True)
+    assert [(entry.lines[0].file.partition("prod/")[2], entry.settings) for entry in found] == [
+        ("db2/etc/pgpool2/pool_passwd", {})
+    ]
 
 
 def test_a_mistake_on_every_host_gets_the_default_on_every_host(plant):

@@ -14,6 +14,7 @@ from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.base.errors import ClusterError, HostError
 from outlast._internal.lab.interfaces.features import ClientEntry, EntryProbe
 from outlast._internal.lab.interfaces.wait import stop_polling
+from outlast._internal.results.checkers.availability.relapses import HANG_NS_MIN
 from outlast._internal.results.history.features import FeatureState
 from outlast._internal.results.history.history import STEADY_S
 
@@ -106,8 +107,9 @@ class EntryDowntimes:
         has_relapsed = len(outages) > 1 or outages[-1].has_relapsed
         pause_s = _PAUSE_AFTER_RELAPSE_S if has_relapsed else _PAUSE_S
         for _ in range(math.ceil((STEADY_S if has_relapsed else confirm_s) / pause_s)):
+            began_ns = now_ns()
             state, _ = await asyncio.gather(self.recorded(entry.route, entry.sample), asyncio.sleep(pause_s))
-            if not state.level:
+            if not state.level or now_ns() - began_ns >= HANG_NS_MIN:
                 return False
         return True
 
@@ -128,7 +130,7 @@ class EntryDowntimes:
             end_ns = sample.end_ns or now_ns()
             if end_ns < since_ns:
                 continue
-            has_failed = sample.works is False
+            has_failed = sample.works is False or end_ns - sample.start_ns >= HANG_NS_MIN
             if has_failed or seconds_between(sample.start_ns, end_ns) > PROMPT_S_MAX:
                 _add_interruption(outages, max(since_ns, sample.start_ns), has_failed=has_failed)
             if sample.works and outages and outages[-1].end_ns is None:

@@ -56,8 +56,12 @@ def with_text(content: bytes, text: str) -> bytes:
     return content[: len(content) - len(body)] + "".join(lines).encode("utf-8", "surrogateescape")
 
 
-def unified_diff(file: str, before: bytes, after: bytes) -> FileDiff:
-    """Return the diff for ``patch -p1`` or ``git apply``. Raises NotEditableError if a changed line has a secret."""
+def unified_diff(file: str, before: bytes, after: bytes, *, may_remove_secret: bool = False) -> FileDiff:
+    """Return the diff for ``patch -p1`` or ``git apply``. Raises NotEditableError if a changed line has a secret.
+
+    Args:
+        may_remove_secret: Whether to hide a single removed line that has one. Only a lab can apply such a diff.
+    """
     old, new = _lines(before), _lines(after)
     changes = [
         op[1:] for op in SequenceMatcher(None, old, new, autojunk=False).get_opcodes() if op[0] != "equal"
@@ -65,7 +69,10 @@ def unified_diff(file: str, before: bytes, after: bytes) -> FileDiff:
     for old_start, old_end, start, end in changes:
         if old_end - old_start == end - start == 1:
             old[old_start], new[start] = _without_monitor_uri(old[old_start], new[start])
-        if any(map(holds_secret, (*old[old_start:old_end], *new[start:end]))):
+        is_one_removal = old_end - old_start == 1 and start == end
+        if may_remove_secret and is_one_removal and holds_secret(old[old_start]):
+            old[old_start] = old[old_start].replace(old[old_start].rstrip("\r\n"), HIDDEN_VALUE)
+        elif any(map(holds_secret, (*old[old_start:old_end], *new[start:end]))):
             raise NotEditableError
     hidden, name = set(hidden_lines(old)), _diff_name(file)
     hunks: list[list[tuple[int, int, int, int]]] = []

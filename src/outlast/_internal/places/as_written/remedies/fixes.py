@@ -106,10 +106,11 @@ def _with_line_edits(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple
         try:
             written = Path(file).read_bytes()
             text = apply_edits(written.decode(), (snapshot.content(file) or written).decode(), spans)
-            edited = _change(file, text.encode(), steps)
+            diff = unified_diff(file, written, text.encode(), may_remove_secret=True)
         except (NotEditableError, OSError, UnicodeDecodeError):
             return ()
-        changes = [*(change for change in changes if change not in replaced), edited]
+        changes = [change for change in changes if change not in replaced]
+        changes.append(ConfigChange(relative_name(file), diff.text, steps))
     return tuple(changes)
 
 

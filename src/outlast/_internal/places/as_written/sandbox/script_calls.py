@@ -28,6 +28,7 @@ CALLS_MAX: Final = 10
 TEXT_MAX: Final = 200
 _HANDLER_STEPS: Final = 8
 """How many statements a script may take from a failed command to the ``exit`` that it causes."""
+_LOOP: Final = re.compile(r"(?:until|while|for)\b")
 _TEST: Final = re.compile(r"\[|\(\(|(?:test|read)\b")
 _ERROR: Final = re.compile(r"(?i)error|fatal|fail|not found|no such|denied|refused|cannot|could not|unable")
 _WAL_FILE: Final = re.compile(r"(?:[\w./-]*/)?[0-9A-F]{8}(?:[0-9A-F]{16})?(?:\.\w+)*")
@@ -132,12 +133,26 @@ class _ScriptReader:
             slow = replace(self._step(call.slowest, zero_s), is_unfinished=is_unfinished)
             if not any(step.exit_code and step.line == slow.line for step in steps):
                 steps.append(slow)
+        elif exit_code is None and (loop := self._endless_loop(call)):
+            steps.append(replace(self._step(loop, zero_s), is_unfinished=True))
         steps.sort(key=lambda step: (step.at_s, step.line))
         at_s = round(call.began_s - zero_s, 1)
         script = self._script
         return TracedCall(
             self._host.name, script.path, arguments, at_s, at_s, exit_code, tuple(steps), script.is_probe
         )
+
+    def _endless_loop(self, call: WatchedCall) -> WatchedStep | None:
+        """Return the loop in which an unfinished call has spent its time, although each of its commands is quick."""
+        if call.last is None:
+            return None
+        for statement in self._statements.values():
+            if statement.start < call.last.offset < statement.end and _LOOP.match(
+                self._script.text, statement.start
+            ):
+                loop = replace(call.last, offset=statement.start, began_s=call.began_s)
+                return loop if self._is_slow(loop) else None
+        return None
 
     def _command(self, step: WatchedStep) -> str:
         return self._statements[step.offset].command

@@ -59,6 +59,11 @@ class CandidateEdit:
     peers: Sequence[str] = ()
 
     @property
+    def is_odd(self) -> bool:
+        """Whether the line differs from a majority."""
+        return self.source in (EditSource.PEERS, EditSource.SIBLINGS)
+
+    @property
     def settings(self) -> dict[str, object]:
         return {edit.span.key: edit.new_text for edit in self.edits}
 

@@ -13,6 +13,7 @@ from outlast._internal.deployment.hosts import FIRST_BOOT
 from outlast._internal.places.as_written.suspects.edits import CandidateEdit, EditSource, LineEdit
 from outlast._internal.places.as_written.suspects.files import FileLine
 from outlast._internal.places.as_written.suspects.shared_lines import list_inner_settings
+from outlast._internal.postgres.editing.diff import holds_secret
 
 # The patterns match a setting's path in lower case, such as "postgresql/callbacks/on_start".
 _DATA_OR_IDENTITY: Final = re.compile(
@@ -72,7 +73,7 @@ def refusal_reason(candidate: CandidateEdit) -> str | None:
     """Return why an edit must not be tried, or None."""
     edit = candidate.edits[0]
     is_agreed = len(candidate.peers) > 1 or candidate.source is EditSource.SIBLINGS
-    if edit.has_secret:
+    if edit.has_secret and not _removes_stray_secret(candidate):
         return "it may hold a secret"
     old_text = "".join(line.raw for line in edit.old)
     is_command = edit.file.is_script or "/" in old_text
@@ -96,9 +97,19 @@ def refusal_reason(candidate: CandidateEdit) -> str | None:
     return None
 
 
+def _removes_stray_secret(candidate: CandidateEdit) -> bool:
+    """Return whether an edit only removes a setting that the peers lack, in a way that a diff can hide."""
+    edit = candidate.edits[0]
+    if not candidate.is_odd or edit.new or len(edit.old) != 1:
+        return False
+    return bool(edit.old[0].name) and holds_secret(edit.old[0].raw)
+
+
 def reservation(candidate: CandidateEdit) -> str | None:
     """Return why the user must decide on an edit that cures a failure, or None if it may go into the patch."""
     edit = candidate.edits[0]
+    if edit.has_secret:
+        return "no patch may show a line that holds a secret"
     file = edit.file
     paths = [] if file.is_script else list(changed_settings(edit))
     if any(_ACCESS.search(path) for path in (file.path, *paths)) or _ACCESS_VALUE.search(

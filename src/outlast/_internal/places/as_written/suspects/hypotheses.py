@@ -75,8 +75,7 @@ class FileSuspects:
             if hypothesis := _form_hypothesis(candidate, scale, clues):
                 weighed.append((scale.weigh(candidate), hypothesis))
         ranked = [hypothesis for _, hypothesis in sorted(weighed, key=lambda pair: -pair[0])]
-        if clues.is_unexplained and ranked and ranked[0].is_quoted and not ranked[0].settings:
-            # The evidence points at a line that must not be edited, so guesses would only cost time.
+        if clues.is_unexplained and ranked and _is_strong_but_untestable(ranked[0], clues):
             return self.list_hypotheses(replace(clues, is_unexplained=False))
         return ranked
 
@@ -95,7 +94,7 @@ def _form_hypothesis(candidate: CandidateEdit, scale: EvidenceScale, clues: Clue
     if candidate.source is EditSource.ONE_PEER and first.file.host not in clues.hosts[:1]:
         return None  # it would more likely spread that peer's mistake
     is_quoted = scale.weigh_evidence(candidate) >= TELLING
-    is_odd = candidate.source in (EditSource.PEERS, EditSource.SIBLINGS)
+    is_odd = candidate.is_odd
     refusal = refusal_reason(candidate)
     if not is_odd and not is_quoted:
         is_guess = (
@@ -123,8 +122,13 @@ def _form_hypothesis(candidate: CandidateEdit, scale: EvidenceScale, clues: Clue
         reservation=reservation(candidate) or "",
         is_named=is_named,
         is_quoted=is_quoted,
-        batch=_choose_batch(candidate, is_odd=is_odd, is_quoted=is_quoted),
+        batch=_choose_batch(candidate, is_quoted=is_quoted),
     )
+
+
+def _is_strong_but_untestable(hypothesis: Hypothesis, clues: Clues) -> bool:
+    """Return whether the evidence points at a line that must not be edited, so that guesses would only cost time."""
+    return hypothesis.is_quoted and not hypothesis.settings and hypothesis.lines[0].host in ("", *clues.hosts)
 
 
 def _is_timer(edit: LineEdit) -> bool:
@@ -145,8 +149,8 @@ def _is_worth_a_guess(candidate: CandidateEdit) -> bool:
     return True
 
 
-def _choose_batch(candidate: CandidateEdit, *, is_odd: bool, is_quoted: bool) -> str:
-    if is_odd:
+def _choose_batch(candidate: CandidateEdit, *, is_quoted: bool) -> str:
+    if candidate.is_odd:
         return candidate.source.name
     return "" if is_quoted else " ".join(candidate.edits[0].file.programs)
 

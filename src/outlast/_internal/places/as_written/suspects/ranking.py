@@ -81,7 +81,7 @@ class EvidenceScale:
         pointers = max(map(self._weigh_pointers, candidate.edits))
         first = candidate.edits[0]
         is_bystanders = first.file.programs and not self.is_of_stuck_program(first.file)
-        if is_bystanders and candidate.source is EditSource.DEFAULT:
+        if (is_bystanders or first.has_secret) and not candidate.is_odd:
             return pointers
         return pointers + self._weigh_mentions(first)
 

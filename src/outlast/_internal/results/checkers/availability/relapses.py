@@ -20,7 +20,7 @@ from outlast._internal.results.history.op import ABANDONED, ABORTED, I64, NEVER,
 
 _FAILURES_MIN: Final = 2
 _FAILING_NS_MIN: Final = NS_PER_S // 4
-_HANG_NS_MIN: Final = 3 * NS_PER_S
+HANG_NS_MIN: Final = 3 * NS_PER_S
 _HANG_FACTOR: Final = 4
 """A hang is at least this many times as long as a request usually took before the first fault."""
 _BASELINE_NS: Final = 10 * NS_PER_S
@@ -87,7 +87,7 @@ def find_interruptions(
         return []
     latencies_ns = (successes.end_ns - successes.start_ns)[_in_baseline(history, successes.end_ns)]
     usual_ns = int(np.median(latencies_ns)) if len(latencies_ns) else 0
-    hang_ns = max(_HANG_NS_MIN, _HANG_FACTOR * usual_ns)
+    hang_ns = max(HANG_NS_MIN, _HANG_FACTOR * usual_ns)
     interruptions = []
     for index in np.flatnonzero((ends_ns - starts_ns >= _FAILING_NS_MIN) & (starts_ns < history.end_ns)):
         ended = bool(ends_ns[index] != NEVER)
@@ -154,7 +154,7 @@ def _has_kept_failing(history: History, gap: Interruption, failures: RequestTime
 def _has_long_wait(gap: Interruption, *groups: RequestTimes) -> bool:
     """Return whether a long gap is mostly one request's wait, and not a sparse workload's pause after an error."""
     length_ns = gap.end_ns - gap.start_ns
-    if length_ns < _HANG_NS_MIN:
+    if length_ns < HANG_NS_MIN:
         return False
     for requests in groups:
         waits_ns = np.minimum(requests.end_ns, gap.end_ns) - np.maximum(requests.start_ns, gap.start_ns)
