@@ -12,6 +12,7 @@ from typing import Any, Final
 from outlast._internal.base.secrets.names import mentions_secret
 from outlast._internal.base.secrets.search import find_in_arguments, find_in_log, find_in_setting, find_known
 from outlast._internal.base.secrets.source import SecretPlace
+from outlast._internal.base.secrets.values import is_like_word
 
 HIDDEN: Final = "REDACTED"
 _PLAIN_HEADER: Final = re.compile(r"accept(-\w+)?|content-type|host|user-agent", re.IGNORECASE)
@@ -47,7 +48,7 @@ def redacted_log(text: str, secrets: Iterable[str]) -> str:
     A value in ``secrets`` that is very short or resembles an ordinary word could also match harmless text. It is
     therefore hidden only where the line marks it as a secret, as in ``password=``.
     """
-    return hide(text, (secret for secret in secrets if not re.fullmatch(r"[a-z]{,11}|.{,5}", secret)))
+    return hide(text, (secret for secret in secrets if not is_like_word(secret)))
 
 
 def redacted_value(value: Any, key: str = "") -> Any:

@@ -51,6 +51,11 @@ def is_ordinary(value: str) -> bool:
     return is_switch(value) or bool(_KEYWORD.fullmatch(value)) or is_path(value)
 
 
+def is_like_word(value: str) -> bool:
+    """Return whether a value is so short or so plain that harmless text may contain it."""
+    return bool(re.fullmatch(r"[a-z]{,11}|.{,5}", value))
+
+
 def is_name(value: str) -> bool:
     """Return whether a value resembles ``shop-db1``, ``Leader`` or ``service/shop/leader``."""
     parts = re.split(r"[-_./:,= ]", value)

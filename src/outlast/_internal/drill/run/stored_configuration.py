@@ -10,9 +10,11 @@ from typing import Final
 
 from outlast._internal.base.config.serialise import to_document
 from outlast._internal.base.secrets import redacted, redacted_value, secrets_in
+from outlast._internal.base.secrets.values import is_like_word
 from outlast._internal.lab.clusters.service_registry import service_of
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.configuration import patterns_of
+from outlast._internal.lab.interfaces.hooks import HasScriptSecrets
 from outlast._internal.results.history.store import CONFIG_FOLDER, RunDocument
 
 FILE_BYTES_MAX: Final = 1 << 20
@@ -59,6 +61,8 @@ def known_secrets(cluster: Cluster) -> list[str]:
     """
     passwords = cluster.credentials.passwords
     stated = secrets_in(to_document(cluster.spec) | {"differences": None})
+    if isinstance(cluster, HasScriptSecrets):
+        stated += [secret for secret in cluster.script_secrets() if not is_like_word(secret)]
     return [secret for secret in (*passwords.values(), *stated) if secret and secret not in passwords]
 
 

@@ -28,6 +28,15 @@ class TracesScripts(Protocol):
 
 
 @runtime_checkable
+class HasScriptSecrets(Protocol):
+    """A cluster that runs the user's scripts, which may print their secrets."""
+
+    def script_secrets(self) -> list[str]:
+        """Return the secrets that the scripts and their environment files define."""
+        ...
+
+
+@runtime_checkable
 class ChecksWrites(Protocol):
     """A cluster whose primary may be unable to commit."""
 

@@ -10,6 +10,7 @@ from functools import partial
 from pathlib import PurePosixPath
 from typing import Final
 
+from outlast._internal.base.secrets.variables import detached_secrets
 from outlast._internal.deployment.commands import code_of, command_lines, invocations, without_comments
 from outlast._internal.deployment.formats.addresses import ADDRESS, host_and_port
 from outlast._internal.deployment.formats.consul import read_entries, with_switch_instead
@@ -54,6 +55,7 @@ _NAMED_HOST: Final = re.compile(
 _INCLUDE: Final = re.compile(
     r"""^\s*(?:custom_conf:|%?include[\s=]|EnvironmentFile\s*=|source\s|\.\s)[\s='"]*([\w/][\w./-]*)['"]?\s*$"""
 )
+_DETACHED_SECRET: Final = 'a space after "=" makes the shell run a secret as a command'
 _NEWER_CONSUL: Final = (
     "tls",
     "peering",
@@ -130,6 +132,8 @@ def _note_commands(
                 path = PurePosixPath(program)
                 if _will_be_fetched(path):
                     stack.to_fetch.add(path.name)
+                elif any(secret.startswith(program) for secret in detached_secrets(file.text)):
+                    stack.differ(file.origin, _DETACHED_SECRET, "the command fails in the lab", line=number)
                 else:
                     stack.differ(file.origin, f"{program} is missing", _without(path), line=number)
 

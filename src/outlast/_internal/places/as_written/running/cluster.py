@@ -21,9 +21,11 @@ from outlast._internal.base.config.drill import DrillSpec
 from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import ClusterError, StalledError
 from outlast._internal.base.lab_differences import FAILING_ARCHIVER, LAB_GAP, LabDifference
+from outlast._internal.base.secrets import hide
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.drill.faults.base import Fault
 from outlast._internal.drill.run.node_logs import end_of
+from outlast._internal.drill.run.stored_configuration import known_secrets
 from outlast._internal.drill.workloads.config import CLIENT_HOST, WorkerConfig
 from outlast._internal.lab.clusters.lookup import write_spec
 from outlast._internal.lab.hosts.base import Completed, Lab
@@ -43,7 +45,7 @@ from outlast._internal.places.as_written.running.entries import probed_entries
 from outlast._internal.places.as_written.running.hop_layout import current_layout
 from outlast._internal.places.as_written.running.runbook import LabRunbook
 from outlast._internal.places.as_written.running.server_review import server_review_notes
-from outlast._internal.places.as_written.sandbox import hosts
+from outlast._internal.places.as_written.sandbox import host_secrets, hosts
 from outlast._internal.places.as_written.sandbox.script_calls import TracedHost, read_calls
 from outlast._internal.places.as_written.section import ROUTE
 from outlast._internal.postgres.features.primary import PrimarySession
@@ -287,6 +289,9 @@ class StackCluster(HostControl, FeaturedServers):
             if path.stem not in (FAILED, TRACE_LOG)
         }
 
+    def script_secrets(self) -> list[str]:
+        return host_secrets.load(self.lab)
+
     def script_calls(self, start_ns: int, secrets: Sequence[str]) -> list[TracedCall]:
         started = datetime.now(UTC) - timedelta(seconds=seconds_between(start_ns, now_ns()))
         calls = []
@@ -423,7 +428,7 @@ class StackCluster(HostControl, FeaturedServers):
                 return str((await self.query_node(node, archiver.STATE))[0][0])
             return ""
 
-        names, secrets = [node.name for node in self.spec.nodes], self.credentials.passwords.values()
+        names, secrets = [node.name for node in self.spec.nodes], known_secrets(self)
         states = await asyncio.gather(*map(state_of, names))
         if archiver.WORKING in states:
             self._set_differences(known for known in self.spec.differences if known.yours != FAILING_ARCHIVER)
@@ -441,13 +446,17 @@ class StackCluster(HostControl, FeaturedServers):
         added = [
             LabDifference(
                 file=name,
-                yours=f"a script ran {end_of(log).decode().splitlines()[-1].split(' ', 2)[-1]}",
+                yours=f"a script ran {self._last_command(log)}",
                 lab="the lab does not support that",
             )
             for name in self.facts["hosts"]
             if (log := self.log_files(name).get(UNSUPPORTED))
         ]
         self._add_differences(added)
+
+    def _last_command(self, log: Path) -> str:
+        command = end_of(log).decode().splitlines()[-1].split(" ", 2)[-1]
+        return hide(command, self.script_secrets())
 
     def _add_differences(self, added: list[LabDifference]) -> None:
         self._set_differences((*added, *self.spec.differences))

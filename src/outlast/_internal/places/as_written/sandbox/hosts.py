@@ -25,7 +25,7 @@ from outlast._internal.places.as_written.guest import firmware, store
 from outlast._internal.places.as_written.guest.seal import SealPlan
 from outlast._internal.places.as_written.production.archive import shared_directories
 from outlast._internal.places.as_written.production.entry import virtual_addresses
-from outlast._internal.places.as_written.sandbox import roots, script_marks, shares
+from outlast._internal.places.as_written.sandbox import host_secrets, roots, script_marks, shares
 from outlast._internal.places.as_written.software import programs
 from outlast._internal.places.as_written.software.postgres_features import socket_links
 
@@ -194,6 +194,7 @@ async def _make_host(
     for path, source in shared.items():
         links[shares.ACCESS] = Path(shares.MOUNTED)
         links[path] = Path(shares.ACCESS, source.name)
+    await made.put(host_secrets.FILE, json.dumps(host_secrets.secrets_of(own)).encode())
     scripts = [script.to_document() for script in script_marks.mark_scripts(own)]
     await made.put(script_marks.SOURCES, json.dumps(scripts).encode())
     roots.write_root(root_of(lab, host.name), own, links)

@@ -18,8 +18,6 @@ from pathlib import PurePosixPath
 from typing import Final
 
 from outlast._internal.base.documents import Documented
-from outlast._internal.base.secrets.names import mentions_secret
-from outlast._internal.base.secrets.values import is_ordinary
 from outlast._internal.deployment.formats.shell import (
     ShellStatement,
     ShellSyntaxError,
@@ -39,6 +37,7 @@ from outlast._internal.places.as_written.guest.script_watch import (
     START,
     TESTED,
 )
+from outlast._internal.places.as_written.sandbox import host_secrets
 
 SOURCES: Final = "scripts.json"
 """The file in a host's directory that lists its ``MarkedScript`` entries."""
@@ -90,6 +89,7 @@ def mark_scripts(host: StackHost) -> list[MarkedScript]:
     """Replace a host's shell scripts with marked copies, and return the originals of those that were replaced."""
     configuration = configuration_text(host, unread_too=True)
     descriptor = _free_descriptor(configuration)
+    secrets = host_secrets.secrets_of(host)
     scripts = []
     for path, file in host.files.items():
         text = file.content.decode(errors="replace")
@@ -101,7 +101,7 @@ def mark_scripts(host: StackHost) -> list[MarkedScript]:
             text,
             is_probe=bool(re.search(rf"(?m){_PROBE_SETTING}.*/{name}", configuration)),
             is_service=bool(re.search(rf"ExecStart *=.*/{name}", configuration)),
-            secrets=_secret_variables(configuration),
+            secrets=secrets,
         )
         marked = marked_text(script, descriptor)
         if marked != text and text.encode() == file.content:
@@ -124,11 +124,6 @@ def marked_text(script: MarkedScript, descriptor: int, directory: str = MARKS) -
     if not statements:
         return script.text
     return _Marker(script, descriptor, directory).rewrite(statements)
-
-
-def _secret_variables(text: str) -> tuple[str, ...]:
-    assignments = re.findall(r"""\b(\w+)=["']?([^\s"'$`;][^\s"';]{3,})""", text)
-    return tuple(value for name, value in assignments if mentions_secret(name) and not is_ordinary(value))
 
 
 def _free_descriptor(text: str) -> int | None:

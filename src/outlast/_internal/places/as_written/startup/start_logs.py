@@ -14,6 +14,7 @@ from outlast._internal.deployment.hosts import StackHost
 from outlast._internal.deployment.model.servers import plain_server_files
 from outlast._internal.deployment.services import SERVER_OWNERS, SERVERS, HostService
 from outlast._internal.drill.run.node_logs import end_of
+from outlast._internal.drill.run.stored_configuration import known_secrets
 from outlast._internal.lab.clusters.early_exit import excerpt
 from outlast._internal.lab.hosts.state import state_folder
 from outlast._internal.places.as_written.guest.journal import FAILED, unit_log
@@ -126,4 +127,4 @@ class StartLogs:
         return folder
 
     def _redacted(self, text: str) -> str:
-        return redacted_log(text, self._cluster.credentials.passwords.values())
+        return redacted_log(text, known_secrets(self._cluster))

@@ -1,0 +1,88 @@
+"""What a real shell prints of a script's secrets stays out of the logs and the report."""
+
+import json
+import shutil
+import subprocess
+from types import SimpleNamespace
+
+import pytest
+
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.secrets import redacted_log
+from outlast._internal.deployment.hosts import HostFile, StackHost
+from outlast._internal.drill.run.stored_configuration import known_secrets
+from outlast._internal.places.as_written.differences import gaps
+from outlast._internal.places.as_written.sandbox import host_secrets
+
+
+def host_with(text):
+    return StackHost("db1", (), "eth0", {"/etc/hook": HostFile(text.encode(), "hook")})
+
+
+def stored(log, text, folder):
+    (folder / host_secrets.FILE).write_text(json.dumps(host_secrets.secrets_of(host_with(text))))
+    lab = SimpleNamespace(hosts={"db1": SimpleNamespace(folder=folder)})
+    cluster = SimpleNamespace(
+        spec=ClusterSpec(),
+        credentials=SimpleNamespace(passwords={}),
+        script_secrets=lambda: host_secrets.load(lab),
+    )
+    return redacted_log(log, known_secrets(cluster))
+
+
+@pytest.mark.parametrize(
+    "definition",
+    [
+        'TOKEN="${TOKEN:-Zq03moose}"',
+        'TOKEN="${1:-${OTHER:-Zq03moose}}"',
+        'TOKEN="${1:-"Zq03moose"}"',
+        ': "${TOKEN:=Zq03moose}"',
+        "declare -r DB_PW=Zq04otter; echo $DB_PW",
+        "CREDS=(admin\n 'Zq05heron')",
+        "declare -A TOKEN=([a]=Zq05heron); TOKEN[b]=Zq06finch",
+        "AUTH=admin:Zq05heron; echo ${AUTH#*:}",
+        'read -r TOKEN <<< "Zq06finch"',
+        "IFS=: read -r name TOKEN <<< admin:Zq06finch",
+        "read -r TOKEN <<END\nZq06finch\nEND",
+        "printf -v TOKEN %s Zq06finch",
+        "TOKEN=$(echo Zq06finch)",
+        "for TOKEN in Zq05heron Zq06finch; do :; done",
+        "export TOKEN='Zq01 kite $Zq02lark'",
+        'export "TOKEN=Zq01 Zq02" "OTHER=b"',
+        'TOKEN="Zq\'s \\$Zq"',
+        "PASSWORD= Zq15zebra",
+    ],
+)
+def test_a_traced_script_leaves_no_secret_in_the_log(tmp_path, definition):
+    script = f'{definition}\necho using "${{TOKEN[@]}}" >&2'
+    argv = [shutil.which("bash"), "--norc", "-xc", script]
+    log = subprocess.run(argv, env={}, capture_output=True, text=True, timeout=20, check=True).stderr
+    assert "Zq" in log
+    assert "Zq" not in stored(log, script, tmp_path)
+
+
+@pytest.mark.parametrize(
+    "definition",
+    [
+        "PGPASSWORD=postgres",
+        "PGPASSWORD= pg_basebackup",
+        "CREDS=(app_user Zq05heron)",
+        'read name TOKEN <<< "app_user Zq05heron"',
+        'BAD_PASSWORD="authentication failed"',
+        "ETCD_INITIAL_CLUSTER_TOKEN=shop-cluster LEADER_KEY=shop-cluster SECRET_NAME=shop-cluster",
+        'TOKEN="$(cat /etc/shop/key)" PASSWORD_FILE=/etc/shop/key',
+    ],
+)
+def test_ordinary_words_stay_in_the_log(tmp_path, definition):
+    log = "pg_basebackup: authentication failed for app_user and postgres in shop-cluster, see /etc/shop/key"
+    assert stored(log, f"#!/bin/bash\n{definition}", tmp_path) == log
+
+
+@pytest.mark.parametrize("value", ["Zq15zebra", "zebra", "'Zq15zebra' psql -l"])
+def test_a_password_after_a_space_is_not_named_as_a_missing_program(value):
+    host = host_with(f"#!/bin/sh\nPASSWORD= {value}\nPASSWORD= no-such-tool -v\n")
+    notes = []
+    stack = SimpleNamespace(differ=lambda _file, yours, _lab, line: notes.append(yours))
+    gaps._note_commands(stack, host, host.files["/etc/hook"])
+    assert "zebra" not in str(notes)
+    assert "no-such-tool is missing" in notes
