@@ -348,6 +348,33 @@ def test_a_leftover_schema_is_dropped_once_the_event_trigger_is_allowed(servers)
     assert "removed schema" in outlast("detach", "shop").out
 
 
+@pytest.mark.parametrize("also_in", [None, "outlast", "template1"])
+def test_leftovers_in_another_database_are_named_and_the_printed_sql_removes_them(servers, also_in):
+    def psql(database, statements):
+        dsn = f"{servers.dsn('db1', user='postgres')} dbname={database}"
+        servers.run("psql", "-X", "-d", dsn, "-c", statements)
+
+    asyncio.run(attach(servers).prepare_load())
+    servers.sql(
+        *AUDIT, "CREATE EVENT TRIGGER late ON sql_drop EXECUTE FUNCTION audit()", "CREATE DATABASE outlast"
+    )
+    if also_in:
+        psql(also_in, "GRANT USAGE ON SCHEMA public TO outlast_load")
+    servers.settle()
+    attach(servers, database="outlast")
+    for done in (run_workload(servers), outlast("detach", "shop")):
+        assert done.code != 0 and "still has objects in the database postgres" in done.err, done
+        assert "run outlast detach" not in done.err
+
+    skip_triggers = re.search(r"SET .*", done.err)[0]
+    for database, statements in re.findall(r"in the database (\w+):\n(.*)", done.err):
+        psql(database, skip_triggers + statements)
+    assert servers.sql("SELECT to_regnamespace('outlast_load'), to_regrole('outlast_load')") == [(None, None)]
+    assert servers.sql("SELECT * FROM audit") == []
+    assert run_workload(servers).code == 0
+    assert outlast("detach", "shop").code == 0
+
+
 def test_the_loss_of_one_consumer_among_namesakes_names_its_node(servers, tmp_path):
     cluster = attach(servers)
     for name in ("first", "second"):

@@ -23,7 +23,7 @@ from outlast._internal.lab.clusters.lookup import is_attached, lab_folder, write
 from outlast._internal.lab.hosts.attached.lab import AttachedLab
 from outlast._internal.places.attached.guarded import AttachedCluster, ManagedCluster, attached_cluster
 from outlast._internal.places.attached.identity import WrongTargetError
-from outlast._internal.places.attached.load_schema import EventTriggerError
+from outlast._internal.places.attached.load_schema import ManualCleanupError
 from outlast._internal.places.attached.machines import HERE
 from outlast._internal.places.attached.managers import HasOutageBound
 from outlast._internal.places.attached.session import SCHEMA_NOTE, remove_leftovers, remove_schema, reserved
@@ -215,7 +215,7 @@ async def detach(cluster: AttachedCluster, *, force: bool) -> tuple[list[str], l
             if (cluster.lab.folder / SCHEMA_NOTE).exists() and not force:
                 raise ClusterError(
                     f"cannot drop the schema {LOAD_NAME}: {error.message}",
-                    hint=error.hint if isinstance(error, EventTriggerError) else _FORCE,
+                    hint=error.hint if isinstance(error, ManualCleanupError) else _FORCE,
                 ) from error
             unchecked.append(f"schema {LOAD_NAME}: {error.message}")
         await cluster.lab.destroy()

@@ -45,11 +45,15 @@ WHERE evtenabled IN ('A', CASE current_setting('session_replication_role') WHEN 
   AND evtevent NOT IN ('login', 'table_rewrite') AND (evttags IS NULL OR evttags && %s::text[])
 ORDER BY 1
 """
+_DATABASES_OF_ROLE: Final = f"""
+SELECT DISTINCT datname, datname = current_database() FROM pg_shdepend JOIN pg_database d ON d.oid = dbid
+WHERE refclassid = 'pg_authid'::regclass AND refobjid = to_regrole('{LOAD_NAME}') ORDER BY 1
+"""
 _CAN_LOG_IN: Final = f"SELECT 1 FROM pg_roles WHERE rolname = '{LOAD_NAME}' AND rolcanlogin"
 
 
-class EventTriggerError(UnavailableError):
-    """The schema was kept, because dropping it would fire an event trigger. The message has the SQL to drop it."""
+class ManualCleanupError(UnavailableError):
+    """The schema and the role were kept for the user to drop. The message has the reason and the SQL."""
 
     is_skippable = False
 
@@ -107,12 +111,15 @@ async def drop(primary: Connection, *, may_fire_triggers: bool = False) -> list[
 
     Raises:
         psycopg.Error: Another object depends on them, so nothing was dropped.
-        EventTriggerError: An event trigger would fire, and ``may_fire_triggers`` is not set.
+        ManualCleanupError: An event trigger would fire, and ``may_fire_triggers`` is not set. Or the role has
+            objects in another database.
     """
     ours = [kind for kind, comment in await _rows(primary, _EXISTING) if comment == MARK]
     if not ours:
         return []
     has_role = "role" in ours
+    if has_role:
+        await _refuse_other_databases(primary)
     statements = await _drop_sql(primary, has_role=has_role)
     if not may_fire_triggers:
         await _refuse_event_triggers(primary, statements, has_role=has_role)
@@ -130,8 +137,32 @@ async def _drop_sql(primary: Connection, *, has_role: bool) -> str:
     return statements
 
 
+async def _forbid_login(primary: Connection) -> None:
+    if await _rows(primary, _CAN_LOG_IN):
+        await primary.execute(f"ALTER ROLE {LOAD_NAME} NOLOGIN")  # roles have no event triggers
+
+
+async def _refuse_other_databases(primary: Connection) -> None:
+    """Raise ManualCleanupError if the role has objects in a database that Outlast has no consent to change."""
+    databases = await _rows(primary, _DATABASES_OF_ROLE)
+    others = [f"the database {name}" for name, is_attached in databases if not is_attached]
+    if not others:
+        return
+    await _forbid_login(primary)
+    steps = "\nThen run this ".join(
+        f"on the primary, in the database {name}:\n  DROP OWNED BY {LOAD_NAME} RESTRICT;"
+        for name, _ in databases
+    )
+    raise ManualCleanupError(
+        f"the role {LOAD_NAME} still has objects in {joined(others)}, and Outlast changes only the attached "
+        f"database. If no workload is running there, run this {steps} DROP ROLE {LOAD_NAME};",
+        hint="DROP OWNED fires event triggers. To skip all but those set to ENABLE ALWAYS, first run this in the "
+        "same session, as a superuser:\n  SET session_replication_role = replica;",
+    )
+
+
 async def _refuse_event_triggers(primary: Connection, statements: str, *, has_role: bool) -> None:
-    """If the drop would fire an event trigger, keep the role from logging in, and raise EventTriggerError."""
+    """If the drop would fire an event trigger, keep the role from logging in, and raise ManualCleanupError."""
     tags = ["DROP OWNED"] if has_role else ["DROP TABLE", "DROP FUNCTION", "DROP SEQUENCE", "DROP SCHEMA"]
     cursor = await primary.execute(_DROP_TRIGGERS, [tags])
     triggers = [f"the event trigger {name}" for (name,) in await cursor.fetchall()]
@@ -140,9 +171,8 @@ async def _refuse_event_triggers(primary: Connection, statements: str, *, has_ro
     kept = f"the schema {LOAD_NAME}"
     if has_role:
         kept += " and its role, which cannot log in"
-        if await _rows(primary, _CAN_LOG_IN):
-            await primary.execute(f"ALTER ROLE {LOAD_NAME} NOLOGIN")  # roles have no event triggers
-    raise EventTriggerError(
+        await _forbid_login(primary)
+    raise ManualCleanupError(
         f"the cleanup would fire {joined(triggers)}, so Outlast has left {kept}. If firing does no harm, run this "
         f"on the primary, in the database {primary.info.dbname}:\n  {statements}",
         hint=f"or add --allow {SIDE_EFFECTS} to outlast attach, and then run outlast detach",

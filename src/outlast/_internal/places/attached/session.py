@@ -244,8 +244,8 @@ def check_relayed(spec: WorkloadSpec, attached: AttachedSpec, working: Sequence[
 async def remove_schema(cluster: AttachedServers, wait_s: float) -> list[str]:
     """Drop the workload's schema and role, whichever machine created them, and return what was dropped.
 
-    Raises ClusterError on failure, and UnavailableError while another workload is running or if an event trigger
-    would fire without consent.
+    Raises ClusterError on failure, and UnavailableError while another workload is running or if the user must
+    do the cleanup.
 
     Args:
         wait_s: How long to wait for a primary.
@@ -351,7 +351,7 @@ async def _clean_up(cluster: AttachedServers) -> None:
         return
     try:
         await remove_schema(cluster, min(cluster.model.outage_s, _CLEAN_UP_WAIT_S))
-    except load_schema.EventTriggerError as error:
+    except load_schema.ManualCleanupError as error:
         cluster.has_schema = False  # the user may drop it, so the next session starts afresh
         LOG.warning("warning: %s\nhint: %s", error.message, error.hint)
     except OutlastError as error:
