@@ -84,7 +84,7 @@ async def test_a_port_that_keeps_hanging_is_not_steady(watch):
     class HangingPort(OnePort):
         async def probe(self):
             if seconds_between(self.fault.started_ns, now_ns()) % 6 < 1:
-                await asyncio.sleep(4)
+                await asyncio.wait([asyncio.Future()], timeout=4)  # in virtual time
             return await super().probe()
 
     cluster = HangingPort(IS_DOWN["never"])
