@@ -155,7 +155,7 @@ def _summary_with_detours(finding: Confirmed) -> str:
     return "; ".join(dict.fromkeys(by_detour.values()))
 
 
-def _remedy(finding: Confirmed, fix: CombinedFix, *, is_harmless: bool) -> TriedRemedy | None:
+def _remedy(finding: Confirmed, fix: CombinedFix | None = None, *, is_harmless: bool) -> TriedRemedy | None:
     if (chosen := finding.remedy(fix)) is None:
         return None
     remedy, attempt = chosen

@@ -129,6 +129,13 @@ def test_a_failure_is_worse_only_beyond_the_variation_between_runs(before, after
     assert setbacks(assessment).get(SWITCHOVER.name) == expected
 
 
+def test_a_step_that_the_fix_lets_finish_is_not_worse():
+    takeover = HostDuty("db3", "takes over", "proved", downtime_s=4.9, step="tour-db2-to-db3")
+    serving = replace(takeover, duty="haproxy serves", state="failed", downtime_s=None)
+    after = (replace(takeover, downtime_s=22.8), replace(serving, state="proved"))
+    assert setbacks(replace(TOURED, coverage=(takeover, serving), coverage_with_fix=after)) == {}
+
+
 def test_a_duty_is_worse_if_it_fails_or_takes_longer_but_not_if_it_has_yet_to_run():
     after = (
         HostDuty("db1", "takes over", "proved", downtime_s=40.0),

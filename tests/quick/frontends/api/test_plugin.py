@@ -249,6 +249,7 @@ def test_the_saved_logs_of_a_failed_test_hide_secrets(tmp_path: Path) -> None:
     cluster = Mock(injected=[], recordings=[])
     cluster.spec = cluster.running.spec = ClusterSpec(system="streaming")
     cluster.running.credentials.passwords = {"app": "Xy7-generated"}
+    cluster.running.script_secrets.return_value = []
     cluster.logs.return_value = {"n1": {"server": log}}
     cluster.view.side_effect = ClusterError("down")
     keep(cluster, "test", tmp_path, 0, 0)

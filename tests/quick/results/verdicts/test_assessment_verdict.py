@@ -9,9 +9,9 @@ from scripted_labs import Happening, report_of
 from outlast._internal.assess import plan, result
 from outlast._internal.assess.cases import Confirmed, FailureCase, Proof, Suspicion, grouped
 from outlast._internal.assess.experiment import Experiment
-from outlast._internal.assess.fix import FixProposal, FixRound
 from outlast._internal.assess.outcome import Occurrence, RunOutcome
 from outlast._internal.assess.reading.run import read_outcome
+from outlast._internal.assess.repair.rounds import FixRound
 from outlast._internal.assess.request import AssessmentRequest
 from outlast._internal.assess.selection import FailureSelection
 from outlast._internal.assess.state import AssessmentState
@@ -464,6 +464,8 @@ def test_a_fix_that_leaves_an_error_in_the_files_is_not_verified(
     remedy = TriedRemedy(settings=FIX, cost="", verified=True, result="")
     monkeypatch.setattr(result, "recommend_change", lambda *_: remedy)
     assert (
-        made._recommendation(FixProposal([FixRound(Remedy(FIX, ""), {"a": case(CLEAN)})])).verified
+        made._recommendation(
+            replace(made.search.propose(), rounds=[FixRound(Remedy(FIX, ""), {"a": case(CLEAN)})])
+        ).verified
         is verified
     )

@@ -20,7 +20,7 @@ def setbacks(assessment: Assessment) -> dict[str, str]:
     found = {}
     failures = {failure.name: failure for failure in assessment.tested}
     # A step in which a duty failed has ended early, so its figures say nothing about the rest of that step.
-    broken = {cell.step for cell in assessment.coverage if cell.state == "failed"}
+    broken = {cell.step for cell in assessment.coverage if cell.state == "failed" and cell.step}
     for after in assessment.tested_with_fix:
         if after.name in failures and (after.fails_with or after.accepted_kinds or after.name not in broken):
             found[after.name] = _failure_setback(failures[after.name], after)
