@@ -98,7 +98,7 @@ def test_asynchronous_patroni_without_a_watchdog_gets_two_verified_remedies(tmp_
 @pytest.mark.alone
 @pytest.mark.timeout(900)
 def test_strict_patroni_with_a_watchdog_neither_loses_writes_nor_has_two_writers() -> None:
-    result = api.assess("patroni", sync="strict", watchdog=True)
+    result = api.assess("patroni", sync="strict", watchdog=True, budget="14m")
     assert {"primary-partition", "manager-kill", "primary-power-off"} <= {row.name for row in result.tested}
     assert not {"lost_writes", "two_writers"} & {
         one.kind for one in result.findings if one.status == "confirmed"

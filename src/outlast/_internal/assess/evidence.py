@@ -14,8 +14,12 @@ from outlast._internal.results.history.diagnosis import QuotedLogLine, Severity
 UNDECIDED: Final = "The evidence of this run does not decide the cause."
 
 
-def explain(occurrence: Occurrence, passing: Sequence[RunOutcome]) -> Occurrence:
-    """Return an occurrence with its final cause and advice, and without the log lines that passing runs also have."""
+def explain(occurrence: Occurrence, passing: Sequence[RunOutcome], *, is_settled: bool = False) -> Occurrence:
+    """Return an occurrence with its final cause and advice, and without the log lines that passing runs also have.
+
+    Args:
+        is_settled: Whether something other than this run's evidence gives the cause, such as a cure.
+    """
     lines = tuple(line for line in occurrence.log_lines if _sets_run_apart(line, passing))
     occurrence = replace(occurrence, log_lines=lines)
     occurrence = _without_harmless_script_lines(occurrence, passing)
@@ -24,7 +28,10 @@ def explain(occurrence: Occurrence, passing: Sequence[RunOutcome]) -> Occurrence
     if set(occurrence.rules) - {STUCK_HOP}:
         # Beside a known cause, lines of plain information would only distract.
         return replace(occurrence, log_lines=tuple(line for line in lines if line.severity))
-    return replace(occurrence, cause=f"{occurrence.cause} {_conclude(occurrence)}".strip())
+    conclusion = _blame_failed_unit(occurrence)
+    if conclusion is None and is_settled:
+        return occurrence
+    return replace(occurrence, cause=f"{occurrence.cause} {conclusion or UNDECIDED}".strip())
 
 
 def _sets_run_apart(line: QuotedLogLine, passing: Sequence[RunOutcome]) -> bool:
@@ -47,11 +54,11 @@ def _blame_script(occurrence: Occurrence) -> Occurrence:
     )
 
 
-def _conclude(occurrence: Occurrence) -> str:
+def _blame_failed_unit(occurrence: Occurrence) -> str | None:
     """Return what follows from the logs if no known pattern matches. Only a unit that has given up is decisive."""
     for line in occurrence.log_lines:
         if line.severity is Severity.FATAL and line.host == occurrence.stuck_host:
             return (
                 f"The unit of {line.program} on {line.host} failed after it logged: {line.text.rstrip('.')}."
             )
-    return UNDECIDED
+    return None

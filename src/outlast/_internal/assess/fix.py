@@ -22,6 +22,7 @@ from outlast._internal.assess.cases import (
     setting_texts,
 )
 from outlast._internal.assess.judge import standard_cases, unaccepted_findings
+from outlast._internal.assess.outcome import DATA_KINDS
 from outlast._internal.assess.repair.bisection import merge_edits
 from outlast._internal.assess.repair.known_remedies import (
     FixPart,
@@ -173,7 +174,15 @@ class _SearchReplay:
             return False
         self._parts += choice.parts
         self._rounds_left -= 1
+        self._add_precautions_against_loss(choice.parts[0].finding)
         return True
+
+    def _add_precautions_against_loss(self, most_severe: Confirmed) -> None:
+        if most_severe.kind not in DATA_KINDS:
+            return
+        for precaution in self._search.precautions:
+            if precaution.prevents_loss and self._can_add(precaution.settings):
+                self._parts.append(FixPart(most_severe, precaution))
 
     def _can_add(self, settings: Settings) -> bool:
         return isinstance(self._before[0].trial_with({**self._settings, **settings}), Trial)
@@ -233,7 +242,7 @@ class _SearchReplay:
             alike = [other for other in self._parts if other.remedy.settings == part.remedy.settings]
             rest = [other for other in self._parts if other not in alike]
             settings = self._combine(rest).settings
-            if not settings or settings == self._settings:
+            if not settings or settings == self._settings or part.remedy.prevents_loss:
                 continue
             attempts = [other.finding.attempt(settings) for other in alike]
             if all(attempt.proof is Proof.VERIFIED for attempt in attempts):

@@ -16,10 +16,10 @@ from outlast._internal.assess.cases import (
     grouped,
     settings_text,
 )
-from outlast._internal.assess.evidence import UNDECIDED, explain
+from outlast._internal.assess.evidence import explain
 from outlast._internal.assess.fix import FixProposal
 from outlast._internal.assess.judge import is_tested, standard_cases, unaccepted_findings
-from outlast._internal.assess.outcome import RunOutcome
+from outlast._internal.assess.outcome import Occurrence, RunOutcome
 from outlast._internal.assess.repair.naming import name_suspects
 from outlast._internal.assess.repair.rounds import FixRound
 from outlast._internal.assess.repeats import cannot_start
@@ -95,28 +95,11 @@ def _confirmed(
 ) -> AssessedFinding:
     lead = group[0]
     trial, worst = lead.case.first, lead.worst
-    sighting = explain(worst.found[lead.kind], proposal.lines.hypotheses.passing)
-    sighting = replace(sighting, summary=_summary_with_detours(lead))
     remedy = None
-    if (lead.kind, sighting.rules) not in _causes_left(proposal):
+    if (lead.kind, worst.found[lead.kind].rules) not in _causes_left(proposal):
         remedy = _remedy(lead, proposal.offered, is_harmless=is_harmless)
     no_remedy = advice.adopt(remedy.settings) if remedy else _no_remedy(lead, proposal, advice)
-    if reason := lead.intended_wait:
-        summary = f"Writes stopped for {lead.size(worst):.1f} s, and by design only a repair ends that"
-        sighting = replace(sighting, summary=summary, cause=sentence(reason[0].upper() + reason[1:]))
-    elif lead.kind is FindingKind.SLOW_RECOVERY and not lead.is_risk and _was_cut_short(lead.case, worst):
-        sighting = replace(sighting, cause=f"{sentence(_CUT_SHORT)} {sighting.cause}".rstrip())
-    suspects = name_suspects(lead, proposal)
-    if lead.predictions or (remedy and remedy.has_cured) or any(suspect.is_proved for suspect in suspects):
-        sighting = replace(sighting, cause=sighting.cause.replace(UNDECIDED, "").strip())
-    predictions = lead.predictions
-    if proposal.lines.cure_of(lead):  # the experiment outranks a warning about another line
-        proved = {suspect.place for suspect in suspects}
-        predictions = [item for item in predictions if f"{relative_name(item.file)}:{item.line}" in proved]
-    if predicted := predicted_cause(predictions):
-        sighting = replace(sighting, cause=f"{predicted} {sighting.cause}".rstrip())
-    if not lead.is_risk and all(run.on_reused_lab for run in trial.showing(lead.kind)):
-        sighting = replace(sighting, cause=f"{sighting.cause} {_ONLY_ON_REUSED_LAB}".lstrip())
+    sighting = _describe(lead, proposal, is_cured=bool(remedy and remedy.has_cured))
     return AssessedFinding(
         kind=lead.kind,
         status="confirmed",
@@ -142,9 +125,33 @@ def _confirmed(
         store=worst.store,
         remedy=None if no_remedy else remedy,
         no_remedy=no_remedy,
-        suspects=suspects,
+        suspects=name_suspects(lead, proposal),
         log_lines=sighting.log_lines[:_LOG_LINES_SHOWN],
     )
+
+
+def _describe(finding: Confirmed, proposal: FixProposal, *, is_cured: bool) -> Occurrence:
+    """Return the worst occurrence of a finding, with what the review and the other runs add to its cause."""
+    case = finding.case
+    worst = finding.worst
+    predictions = finding.predictions
+    cure = proposal.lines.cure_of(finding)
+    if cure:  # the experiment outranks a warning about another line
+        proved = {suspect.place for suspect in proposal.lines.list_suspects(finding)}
+        predictions = [item for item in predictions if f"{relative_name(item.file)}:{item.line}" in proved]
+    is_settled = bool(is_cured or cure or predictions or finding.is_risk or case.experiment.program)
+    occurrence = explain(worst.found[finding.kind], proposal.lines.hypotheses.passing, is_settled=is_settled)
+    summary = _summary_with_detours(finding)
+    causes = [occurrence.cause]
+    if reason := finding.intended_wait:
+        summary = f"Writes stopped for {finding.size(worst):.1f} s, and by design only a repair ends that"
+        causes = [sentence(reason[0].upper() + reason[1:])]
+    elif finding.kind is FindingKind.SLOW_RECOVERY and not finding.is_risk and _was_cut_short(case, worst):
+        causes.insert(0, sentence(_CUT_SHORT))
+    causes.insert(0, predicted_cause(predictions))
+    if not finding.is_risk and all(run.on_reused_lab for run in case.first.showing(finding.kind)):
+        causes.append(_ONLY_ON_REUSED_LAB)
+    return replace(occurrence, summary=summary, cause=" ".join(filter(None, causes)))
 
 
 def _summary_with_detours(finding: Confirmed) -> str:

@@ -45,17 +45,22 @@ async def test_without_a_stated_budget_only_the_list_and_its_fix_run_over(assess
     assert (result.ended, result.recommendation.verified, len(labs.runs)) == ("complete", True, 6)
 
 
-@pytest.mark.parametrize("has_race", [True, False])
-async def test_a_precaution_joins_a_fix_only_if_a_finding_needs_it(assess, monkeypatch, has_race):
+@pytest.mark.parametrize(("has_race", "prevents_loss"), [(True, False), (False, False), (False, True)])
+async def test_a_precaution_joins_a_fix_only_if_a_finding_needs_it(
+    assess, monkeypatch, has_race, prevents_loss
+):
     def script(drill, spec):
         if has_race and (drill.name, spec.sync) == ("manager", "on"):
             return Happening(failover="failsafe_mode" in spec.patroni)
         return lossy(drill, spec)
 
-    precaution = Remedy({"patroni.failsafe_mode": True}, "Upgrade too.")
+    precaution = Remedy({"patroni.failsafe_mode": True}, "Upgrade too.", prevents_loss=prevents_loss)
     monkeypatch.setattr(type(system("patroni")), "fix_precautions", lambda *_: [precaution])
     fix = (await assess(ScriptedLabs(script))).recommendation
-    assert fix.verified and fix.settings == {"sync": "on", **(precaution.settings if has_race else {})}
+    assert fix.verified and fix.settings == {
+        "sync": "on",
+        **(precaution.settings if has_race or prevents_loss else {}),
+    }
 
 
 @pytest.mark.parametrize(("budget_s", "untested"), [(60, ["manager", "blip"]), (100, ["blip"])])

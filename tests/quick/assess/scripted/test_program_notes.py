@@ -52,6 +52,12 @@ async def test_a_node_that_does_not_rejoin_is_only_a_warning(assess) -> None:
     assert "primary-power-off left a problem in the cluster" in assessment.warnings[0]
 
 
+async def test_a_programs_finding_is_not_judged_by_the_clusters_logs(assess) -> None:
+    assessment = await assessed(assess, Happening(outage_s=500))
+    assert assessment.findings
+    assert not any("does not decide" in finding.cause or finding.suspects for finding in assessment.findings)
+
+
 async def test_an_asynchronous_loss_is_the_fault_of_the_cluster(assess) -> None:
     assessment = await assessed(assess, Happening(lost=3))
     assert assessment.verdict == "fail"

@@ -86,3 +86,12 @@ def test_a_password_after_a_space_is_not_named_as_a_missing_program(value):
     gaps._note_commands(stack, host, host.files["/etc/hook"])
     assert "zebra" not in str(notes)
     assert "no-such-tool is missing" in notes
+
+
+@pytest.mark.parametrize("use", ['[[ other != "$TOKEN" ]]', 'printf %q "$TOKEN" >&2'])
+def test_a_secret_that_bash_escapes_is_hidden_too(tmp_path, use):
+    script = f"TOKEN='Zq07!w&ren'\n{use}"
+    argv = [shutil.which("bash"), "--norc", "-xc", script]
+    log = subprocess.run(argv, env={}, capture_output=True, text=True, timeout=20, check=True).stderr
+    assert "\\!" in log
+    assert "Zq" not in stored(log, script, tmp_path).replace("\\", "")

@@ -47,6 +47,9 @@ def defined_secrets(path: str, text: str) -> list[str]:
     if source.is_script or source.is_environment:
         found += [place.value for place in find_secrets(source) if values.is_like_password(place.value)]
     as_traced = [secret.replace("'", r"'\''") for secret in found]
+    # Bash escapes each character of a quoted pattern in [[ ]], and the special characters for printf's %q.
+    for escaped in (r".", r"[^\w@%+=:./#~-]"):
+        as_traced += [re.sub(escaped, r"\\\g<0>", secret) for secret in found]
     return list(dict.fromkeys(found + as_traced))
 
 

@@ -152,11 +152,14 @@ class Remedy:
         cost: What the user gives up by making the change.
         erases_data: Whether the change lets the cluster erase a node's data. If the configuration review suggested
             corrections, the assessment first tries those alone. It uses this remedy only if they fail.
+        prevents_loss: Whether this precaution closes a race that loses writes. It joins any remedy for lost writes,
+            because runs without it could pass by luck.
     """
 
     settings: Mapping[str, object]
     cost: str
     erases_data: bool = field(default=False, kw_only=True)
+    prevents_loss: bool = field(default=False, kw_only=True)
 
 
 @dataclass(frozen=True, slots=True)

@@ -345,7 +345,7 @@ class AsWrittenSystem(System[StackCluster]):
         rules = {item.rule for item in review}
         precautions = [_correction(rule) for rule in (_UNANNOUNCED, _COPIED_HBA) if rule in rules]
         if "patroni-overwrites-leader-key" in rules and (upgrade := patroni_upgrade(spec, stack_of(spec))):
-            precautions.append(upgrade)
+            precautions.append(Remedy(upgrade.settings, upgrade.cost, prevents_loss=True))
         return precautions
 
     def review_files(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:

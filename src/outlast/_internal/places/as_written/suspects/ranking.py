@@ -89,10 +89,10 @@ class EvidenceScale:
         return not self._programs.isdisjoint(file.programs)
 
     def _trust(self, line: QuotedLogLine) -> float:
-        """Other programs mostly warn of the injected fault itself."""
+        """Other programs mostly warn of the injected fault itself. A warning's mere words never name a line."""
         if line.severity >= Severity.ERROR:
             return 1.0
-        return 0.7 if line.program in (self._clues.program, *_NODE_PROGRAMS) else 0.3
+        return 0.6 if line.program in (self._clues.program, *_NODE_PROGRAMS) else 0.3
 
     def _weigh_place(self, edit: LineEdit) -> float:
         hosts = self._clues.hosts
