@@ -234,7 +234,10 @@ def test_a_consumer_that_hangs_does_not_count_as_streaming(servers, user):
 @contextlib.contextmanager
 def running_load(servers, workload="append"):
     """Run the block while a workload writes, and yield the future of the command's result."""
-    writes = "SELECT 1 FROM pg_stat_activity WHERE application_name = 'outlast_load' AND query ~ 'INSERT|UPDATE|COMMIT'"
+    writes = (
+        "SELECT 1 FROM pg_stat_activity WHERE application_name = 'outlast_load' AND state = 'idle' "
+        "AND query ~ 'INSERT|UPDATE|COMMIT' AND query !~ 'outlast_guard'"  # the set-up's trigger has those words too
+    )
     with ThreadPoolExecutor() as pool:
         load = pool.submit(outlast, "load", workload, "--lab", "shop", "--duration", "30", "--rate", "500/s")
         until(lambda: load.done() or servers.sql(writes), "the workload")

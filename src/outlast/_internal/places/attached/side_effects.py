@@ -145,6 +145,8 @@ async def abort_on_side_effects(
 async def _new_side_effects(cluster: AttachedServers, nodes: Sequence[str], recordings: Path | None) -> str:
     """Describe what has appeared, and what it may have received. Return "" if nothing has."""
     has_blocked = cluster.has_write_guard and await _has_blocked(cluster, nodes, recordings)
+    if has_blocked:  # any node can show that, but only the one with the slot can name it
+        nodes = [node.name for node in cluster.spec.nodes]
     refused = _refused(_effects(await _available_rows(cluster, nodes, _LISTENERS)), cluster.attached)
     if not refused and not has_blocked:
         return ""
