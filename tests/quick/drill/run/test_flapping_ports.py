@@ -1,6 +1,7 @@
 """A port that the workload does not use must also become steady while a fault lasts."""
 
 import asyncio
+from dataclasses import replace
 from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
@@ -80,8 +81,12 @@ async def test_a_step_counts_relapses_as_one_outage(watch, pattern, state, downt
     assert duty.downtime_s == pytest.approx(downtime_s, abs=3)
 
 
-async def test_a_port_that_keeps_hanging_is_not_steady(watch):
+@pytest.mark.parametrize(("skipping_s", "state"), [(0, "failed"), (4, "proved")])
+async def test_hangs_count_unless_the_route_lists_a_lost_host(watch, skipping_s, state):
     class HangingPort(OnePort):
+        def client_entries(self):
+            return {PORT: replace(super().client_entries()[PORT], skipping_s=skipping_s)}
+
         async def probe(self):
             if seconds_between(self.fault.started_ns, now_ns()) % 6 < 1:
                 await asyncio.wait([asyncio.Future()], timeout=4)  # in virtual time
@@ -91,7 +96,7 @@ async def test_a_port_that_keeps_hanging_is_not_steady(watch):
     await watch.observe_before(cluster)
     async with watch.touring(cluster):
         (duty,) = await watch.duties(cluster, [cluster.fault], now_ns(), LIMIT_S)
-    assert duty.state == "failed"
+    assert duty.state == state
 
 
 async def test_sparse_samples_cannot_miss_the_failures(watch, monkeypatch):

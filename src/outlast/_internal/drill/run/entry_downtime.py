@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import math
 from collections import defaultdict
 from collections.abc import AsyncIterator, Iterable
 from dataclasses import dataclass
 from typing import Final
 
-from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.clock import deadline_ns, now_ns, seconds_between
 from outlast._internal.base.errors import ClusterError, HostError
+from outlast._internal.base.units import NS_PER_S
 from outlast._internal.lab.interfaces.features import ClientEntry, EntryProbe
 from outlast._internal.lab.interfaces.wait import stop_polling
 from outlast._internal.results.checkers.availability.relapses import HANG_NS_MIN
@@ -106,10 +106,12 @@ class EntryDowntimes:
             return True
         has_relapsed = len(outages) > 1 or outages[-1].has_relapsed
         pause_s = _PAUSE_AFTER_RELAPSE_S if has_relapsed else _PAUSE_S
-        for _ in range(math.ceil((STEADY_S if has_relapsed else confirm_s) / pause_s)):
+        until_ns = deadline_ns(STEADY_S if has_relapsed else confirm_s)
+        hang_ns = HANG_NS_MIN + entry.skipping_s * NS_PER_S
+        while now_ns() < until_ns:
             began_ns = now_ns()
             state, _ = await asyncio.gather(self.recorded(entry.route, entry.sample), asyncio.sleep(pause_s))
-            if not state.level or now_ns() - began_ns >= HANG_NS_MIN:
+            if not state.level or now_ns() - began_ns >= hang_ns:
                 return False
         return True
 

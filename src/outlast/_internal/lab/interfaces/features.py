@@ -28,6 +28,7 @@ class ClientEntry:
         sample: A cheaper probe that measures the downtime, or None if repeated logins would disturb the cluster.
         culprit: Returns the host to blame if the entry does not work now, or "".
         route: A key that is equal for the entries that connect in the same way. They share their samples.
+        skipping_s: How long a connection may spend on the lost hosts that its route lists first.
         follows_writes: Whether the entry has the workload's address, so that the proxy for the writes must serve it.
         name: The name that ``--accept`` takes, or "" if the entry does not come from the user's files.
     """
@@ -41,6 +42,7 @@ class ClientEntry:
     route: str = ""
     follows_writes: bool = False
     name: str = ""
+    skipping_s: float = 0.0
 
     def can_serve_without(self, affected: Collection[str], spec: ClusterSpec) -> bool:
         """Return whether the entry should still work while the ``affected`` members are down.

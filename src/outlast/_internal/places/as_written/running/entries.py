@@ -42,9 +42,10 @@ def probed_entries(
     """Return the entries that a lab can test, by name. They inherit the options of ``workload_dsn``."""
     # Each of Pgpool-II's processes keeps a connection for each login that it has seen, which could fill the servers.
     has_pgpool = any("pgpool" in host["units"] for host in cluster.facts["hosts"].values())
+    timeout_s = math.ceil(scaled(CONNECT_TIMEOUT_S))
     entries = {}
     for entry in (entry for entry in named if not entry.obstacle):
-        options = conninfo_to_dict(workload_dsn, connect_timeout=math.ceil(scaled(CONNECT_TIMEOUT_S)))
+        options = conninfo_to_dict(workload_dsn, connect_timeout=timeout_s)
         if entry.kind in _PORTS or not entry.writes:
             options.pop("target_session_attrs", None)
         options |= entry.options
@@ -59,6 +60,7 @@ def probed_entries(
             route=probe.dsn,
             follows_writes=_addresses(probe.dsn) == _addresses(workload_dsn),
             name=entry_name(entry.kind, entry.subject),
+            skipping_s=(len(_addresses(probe.dsn)) - 1) * timeout_s,
         )
     return entries
 
