@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections import defaultdict
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -51,11 +51,13 @@ class EntryDowntimes:
     def __init__(self) -> None:
         self.is_paused = False
         self._samples = defaultdict[str, list[_EntrySample]](list)
+        self._skipping_ns: dict[str, float] = {}
 
     @contextlib.asynccontextmanager
-    async def sampling(self, entries: Iterable[ClientEntry]) -> AsyncIterator[None]:
+    async def sampling(self, entries: Sequence[ClientEntry]) -> AsyncIterator[None]:
         """Sample the entries during a ``with`` block."""
         probes = {entry.route: entry.sample for entry in entries if entry.sample}
+        self._skipping_ns = {entry.route: entry.skipping_s * NS_PER_S for entry in entries}
         period_s = max(PERIOD_S_MIN, len(probes) / SAMPLES_PER_S_MAX)
 
         async def repeat(route: str, probe: EntryProbe) -> None:
@@ -132,8 +134,9 @@ class EntryDowntimes:
             end_ns = sample.end_ns or now_ns()
             if end_ns < since_ns:
                 continue
-            has_failed = sample.works is False or end_ns - sample.start_ns >= HANG_NS_MIN
-            if has_failed or seconds_between(sample.start_ns, end_ns) > PROMPT_S_MAX:
+            waited_ns = end_ns - sample.start_ns - self._skipping_ns.get(route, 0)
+            has_failed = sample.works is False or waited_ns >= HANG_NS_MIN
+            if has_failed or waited_ns > PROMPT_S_MAX * NS_PER_S:
                 _add_interruption(outages, max(since_ns, sample.start_ns), has_failed=has_failed)
             if sample.works and outages and outages[-1].end_ns is None:
                 outages[-1].end_ns = end_ns
