@@ -150,7 +150,7 @@ def test_only_scripts_that_a_shell_runs_get_marks() -> None:
     }
     host = StackHost("db1", (), "eth0", {path: HostFile(text.encode(), path) for path, text in texts.items()})
     scripts = mark_scripts(host)
-    assert scripts[1].secrets == ("swordfish",)
+    assert scripts[1].secrets == ("swordfish", r"\s\w\o\r\d\f\i\s\h")
     assert {script.path: script.is_probe for script in scripts} == {
         "/etc/restore": True,
         "/etc/hook.sh": False,
