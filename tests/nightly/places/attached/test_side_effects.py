@@ -23,6 +23,7 @@ from outlast._internal.drill.run.cluster_subject import ClusterSubject
 from outlast._internal.experiments.suites import suite
 from outlast._internal.lab.clusters import lookup
 from outlast._internal.places.attached import consumer_warnings
+from outlast._internal.places.attached.consumer_traces import BLIND_SPOTS
 from outlast._internal.postgres.features.consumers import consumer_again
 from outlast._internal.postgres.servers.timeline_marks import TIMELINE_TABLE
 
@@ -404,7 +405,8 @@ def test_the_plan_and_doctor_warn_against_new_slots(servers):
         outlast("doctor", "--lab", "shop"),
         outlast("drill", "by-hand", "--lab", "shop", "--dry-run"),
     ):
-        assert "Do not create logical slots or publications" in " ".join((done.out + done.err).split()), done
+        output = " ".join((done.out + done.err).split())
+        assert "Do not create logical slots or publications" in output and BLIND_SPOTS in output, done
 
 
 def add_consumer(servers, kind):
@@ -437,6 +439,48 @@ def test_a_consumer_that_appears_as_a_suites_test_ends_leaves_no_verdict(servers
     monkeypatch.setattr(suite, "require_lab_tasks", lambda _: add_consumer(servers, "standby slot"))
     done = outlast_in_process("suite", "failover", "--only", "roles", "--lab", "shop", "--json")
     assert done.code == 2 and MAY_HAVE_RECEIVED in done.out, done
+
+
+async def test_a_slot_that_comes_and_goes_on_a_standby_between_two_checks_leaves_no_verdict(servers):
+    cluster = attach(servers)
+    async with cluster.reserve(faults=False):
+        await cluster.prepare_load()
+        await asyncio.to_thread(add_consumer, servers, "standby slot")
+        drop = "SELECT pg_sleep(0.3), pg_drop_replication_slot('late')"
+        await asyncio.to_thread(servers.sql, drop, node="db2")
+        with pytest.raises(AbortedError, match=f"the logical slot late .*{MAY_HAVE_RECEIVED}"):
+            await cluster.abort_on_side_effects()
+
+
+def change_publications(servers, *statements):
+    servers.sql(*statements, "SELECT pg_stat_force_next_flush()")
+
+
+@pytest.mark.parametrize("user", ["postgres", "app"])
+def test_a_publication_that_no_sample_saw_leaves_no_verdict(servers, monkeypatch, user):
+    def publish_briefly(*_):  # this blocks the event loop, and so the samples
+        change_publications(servers, "CREATE PUBLICATION late FOR ALL TABLES", "DROP PUBLICATION late")
+
+    attach(servers, user=user)
+    monkeypatch.setattr(ClusterSubject, "load_ended", publish_briefly)
+    done = outlast_in_process("load", "append", "--lab", "shop", "--duration", "1", "--rate", "20/s")
+    assert done.code == 2 and "added to publications and removed" in done.err, done
+
+
+def test_new_physical_slots_and_publications_of_named_tables_keep_the_verdict(servers, monkeypatch):
+    def add_harmless_consumers(*_):
+        change_publications(
+            servers,
+            "CREATE PUBLICATION late FOR TABLE orders",
+            "SELECT pg_create_logical_replication_slot('late', 'pgoutput')",
+            "SELECT pg_create_physical_replication_slot('archiver')",
+        )
+
+    change_publications(servers, "CREATE PUBLICATION earlier FOR ALL TABLES", "DROP PUBLICATION earlier")
+    attach(servers)
+    monkeypatch.setattr(ClusterSubject, "load_began", add_harmless_consumers)
+    done = outlast_in_process("load", "append", "--lab", "shop", "--duration", "1", "--rate", "20/s")
+    assert done.code == 0, done
 
 
 def test_blocked_writes_are_not_downtime_if_the_primary_then_dies(servers, monkeypatch):

@@ -23,6 +23,7 @@ from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.lab.hosts.base import Lab
 from outlast._internal.lab.interfaces.base import ClusterView, OutageModel, Role, RouteView
 from outlast._internal.lab.interfaces.credentials import Credentials
+from outlast._internal.places.attached.consumer_traces import ConsumerTraces
 from outlast._internal.places.attached.identity import IdentityCheck, ServerIdentity, Witness
 from outlast._internal.places.attached.spec import LOAD_NAME, AttachedNode, AttachedSpec
 from outlast._internal.places.attached.sync_mode import UNKNOWN, SyncReading, read_sync
@@ -89,6 +90,10 @@ class AttachedServers(FeaturedServers):
         self.has_schema = False
         self.has_write_guard = False
         """Whether the workload's schema has the trigger of ``write_guard``."""
+        self.consumer_traces: ConsumerTraces | None = None
+        """The consumers that samples have shown, or None if no workload's WAL can be decoded."""
+        self.emits_messages = False
+        """Whether the current workload writes logical decoding messages as well as rows."""
         self.new_side_effects = ""
         """The side effects that have appeared since the schema was created, even if they are gone again."""
         self.empty_backup_nodes: set[str] = set()

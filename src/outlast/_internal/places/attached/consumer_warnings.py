@@ -16,6 +16,7 @@ from outlast._internal.base.wording import joined
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.places.attached import write_guard
 from outlast._internal.places.attached.cluster import AttachedServers
+from outlast._internal.places.attached.consumer_traces import BLIND_SPOTS
 from outlast._internal.postgres.features.consumers import consumer_again
 from outlast._internal.results.history.features import FeatureState
 
@@ -43,7 +44,8 @@ async def decoding_caveats(cluster: AttachedServers) -> list[str]:
     rows_by_node = await cluster.query_nodes(write_guard.IS_NEEDED)
     if any(rows_by_node.values()) and not cluster.is_scratch_copy:
         caveats.append(
-            "Do not create logical slots or publications during a run: they could pass on Outlast's rows."
+            "Do not create logical slots or publications during a run: they could pass on Outlast's rows. "
+            + BLIND_SPOTS
         )
     return caveats
 

@@ -164,8 +164,11 @@ class AttachedCluster(AttachedServers):
 
         for workload in workloads:
             session.check_relayed(workload, self.attached, self.relayed_timeouts)
-            if workload.params.get("wal_bytes"):
-                await side_effects.refuse_side_effects(self, emits_messages=True)
+        emits_messages = any(workload.params.get("wal_bytes") for workload in workloads)
+        if emits_messages:
+            await side_effects.refuse_side_effects(self, emits_messages=True)
+        if workloads:
+            self.emits_messages = emits_messages
         await session.prepare_load(self)
         session.require_confined(self, workloads)
         if workloads:

@@ -34,6 +34,8 @@ from outlast._internal.places.attached.side_effects import (
     abort_on_side_effects,
     guard_writes,
     refuse_side_effects,
+    sample_consumers,
+    sampling_consumers,
 )
 from outlast._internal.places.attached.spec import (
     ATTACHED_NAME,
@@ -127,6 +129,7 @@ async def session(cluster: AttachedServers, *, faults: bool) -> AsyncIterator[No
         if faults and not cluster.machines.problems:
             # Delete the journal of injected faults, because every fault in it has been undone by now.
             shutil.rmtree(cluster.lab.folder / "injections", ignore_errors=True)
+        await stack.enter_async_context(sampling_consumers(cluster))
         yield
 
 
@@ -217,6 +220,7 @@ async def prepare_load(cluster: AttachedServers) -> None:
             await within(primary, guard_writes(cluster, primary, has_role=has_role), scaled(SQL_TIMEOUT_S))
     except (psycopg.Error, OSError) as error:
         raise UnavailableError(f"cannot create the schema {LOAD_NAME}: {one_line(error)}") from error
+    await sample_consumers(cluster, [node.name for node in cluster.spec.nodes])  # the counters' baseline
     cluster.load_options = IN_SCHEMA + (f" -c role={LOAD_NAME}" if has_role else "")
     await _check_route(cluster)
     await _probe_as_clients(cluster)

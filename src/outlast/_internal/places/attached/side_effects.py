@@ -8,20 +8,27 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Iterable, Sequence
+from collections.abc import AsyncIterator, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from outlast._internal.base.errors import AbortedError, ClusterError, UnavailableError
+import psycopg
+
+from outlast._internal.base.errors import AbortedError, ClusterError, OutlastError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis
 from outlast._internal.places.attached import write_guard
 from outlast._internal.places.attached.cluster import AttachedServers
+from outlast._internal.places.attached.consumer_traces import SAMPLE, SAMPLE_EVERY_S, SLOTS, ConsumerTraces
 from outlast._internal.places.attached.spec import LOAD_NAME, SIDE_EFFECTS, AttachedSpec
-from outlast._internal.postgres.servers.views import Connection
+from outlast._internal.postgres.servers.restricted_functions import allowed_rows
+from outlast._internal.postgres.servers.views import Connection, within
 from outlast._internal.results.history.connections import read_attempts
 
 _CHECK: Final = "side effects"
+_SAMPLE_TIMEOUT_S: Final = 3.0
+_RECONNECT_AFTER_S: Final = 0.25
 
 # pgoutput sends only the rows of publications, but it can send every logical message. Other plugins send everything,
 # unless their consumer asks for a filter, which the server does not show.
@@ -31,8 +38,7 @@ UNION ALL
 SELECT 'published table', quote_ident(pubname) FROM pg_publication_tables JOIN pg_publication USING (pubname)
 WHERE schemaname = '{LOAD_NAME}' AND NOT puballtables
 UNION ALL
-SELECT CASE plugin WHEN 'pgoutput' THEN 'pgoutput slot' ELSE 'slot' END, format('%s (%s)', slot_name, plugin)
-FROM pg_replication_slots WHERE database = current_database() AND plugin <> ''
+{SLOTS}
 UNION ALL
 SELECT 'hidden slots', quote_ident(current_user) WHERE current_setting('wal_level') = 'logical'
   AND NOT (has_table_privilege('pg_catalog.pg_replication_slots', 'SELECT')
@@ -43,9 +49,12 @@ WHERE evtenabled <> 'D' AND evtevent NOT IN ('login', 'table_rewrite') AND (evtt
   SELECT FROM unnest(evttags) AS tag
   WHERE tag ~ '^([A-Z]+ (SCHEMA|TABLE|INDEX|SEQUENCE|FUNCTION|TRIGGER|OWNED)|COMMENT|GRANT)$'))
 """
+_PUBLICATIONS: Final = ("publication", "published table", "published", "unknown publication")
 _EFFECTS: Final = {
     "publication": "the publication {} is FOR ALL TABLES, so its subscribers would stop at the workload's first row",
     "published table": "the publication {} includes the workload's tables, so its subscribers would stop",
+    "published": "a publication included the workload's tables",
+    "unknown publication": "entries were added to publications and removed, and may have covered the workload's tables",
     "slot": "the logical slot {} would pass the workload's rows to its consumer",
     "pgoutput slot": "the logical slot {} could pass the messages of wal_bytes to its consumer",
     "hidden slots": "{} may not read pg_replication_slots, so an unseen consumer could receive the workload's rows",
@@ -83,7 +92,7 @@ def _effects(listeners: Iterable[tuple[Any, ...]], *, emits_messages: bool = Fal
     effects = []
     for kind, name in sorted(listeners):
         if kind != "pgoutput slot" or emits_messages:
-            is_harmful = kind in ("publication", "published table")
+            is_harmful = kind in _PUBLICATIONS
             effects.append(
                 SideEffect(_EFFECTS[kind].format(name), is_harmful, has_consumer=kind != "event trigger")
             )
@@ -106,14 +115,61 @@ async def refuse_side_effects(cluster: AttachedServers, *, emits_messages: bool 
 
 
 async def guard_writes(cluster: AttachedServers, primary: Connection, *, has_role: bool) -> None:
-    """Install the ``write_guard`` in the workload's new schema, if the primary's WAL can be decoded."""
+    """Install the ``write_guard`` in the workload's new schema and start sampling, if the WAL can be decoded."""
     cluster.has_write_guard = False
+    cluster.consumer_traces = None
     cluster.new_side_effects = ""
     cursor = await primary.execute(write_guard.IS_NEEDED)
     if await cursor.fetchone() and not cluster.is_scratch_copy:
         cluster.has_write_guard = await write_guard.install(
             primary, has_role=has_role, allows_slots=cluster.attached.allows(SIDE_EFFECTS)
         )
+        cluster.consumer_traces = ConsumerTraces()
+
+
+@contextlib.asynccontextmanager
+async def sampling_consumers(cluster: AttachedServers) -> AsyncIterator[None]:
+    """Sample each node's slots and publications during a with block, once ``guard_writes`` has asked for that."""
+    tasks = [asyncio.create_task(_keep_sampling(cluster, node.name)) for node in cluster.spec.nodes]
+    try:
+        yield
+    finally:
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
+
+
+async def _keep_sampling(cluster: AttachedServers, node: str) -> None:
+    while True:
+        if cluster.consumer_traces is None:
+            await asyncio.sleep(SAMPLE_EVERY_S)
+            continue
+        with contextlib.suppress(psycopg.Error, OSError, OutlastError):  # faults take nodes down
+            await _sample_until_disconnected(cluster, node)
+        await asyncio.sleep(_RECONNECT_AFTER_S)
+
+
+async def _sample_until_disconnected(cluster: AttachedServers, node: str) -> None:
+    timeout_s = scaled(_SAMPLE_TIMEOUT_S)
+    async with await cluster.connect(node, timeout_s=timeout_s) as connection:
+        while True:
+            _record(cluster, node, await within(connection, allowed_rows(connection, SAMPLE), timeout_s))
+            await asyncio.sleep(SAMPLE_EVERY_S)
+
+
+async def sample_consumers(cluster: AttachedServers, nodes: Sequence[str]) -> None:
+    """Take one sample of each of these nodes that answers, if the WAL can be decoded."""
+
+    async def sample(node: str) -> None:
+        _record(cluster, node, await _available_rows(cluster, [node], SAMPLE))
+
+    if cluster.consumer_traces is not None:
+        await asyncio.gather(*map(sample, nodes))
+
+
+def _record(cluster: AttachedServers, node: str, rows: Iterable[tuple[Any, ...]]) -> None:
+    if cluster.consumer_traces is not None:
+        cluster.consumer_traces.add(node, rows, emits_messages=cluster.emits_messages)
 
 
 async def abort_on_side_effects(
@@ -147,7 +203,12 @@ async def _new_side_effects(cluster: AttachedServers, nodes: Sequence[str], reco
     has_blocked = cluster.has_write_guard and await _has_blocked(cluster, nodes, recordings)
     if has_blocked:  # any node can show that, but only the one with the slot can name it
         nodes = [node.name for node in cluster.spec.nodes]
-    refused = _refused(_effects(await _available_rows(cluster, nodes, _LISTENERS)), cluster.attached)
+    listeners, _ = await asyncio.gather(
+        _available_rows(cluster, nodes, _LISTENERS), sample_consumers(cluster, nodes)
+    )
+    refused = _refused(_effects(listeners), cluster.attached)
+    if not refused and cluster.consumer_traces is not None:
+        refused = _refused(_effects(cluster.consumer_traces.listeners, emits_messages=True), cluster.attached)
     if not refused and not has_blocked:
         return ""
     cause = _describe(refused) or "a logical slot or a publication that would pass on the workload's writes"
