@@ -26,6 +26,7 @@ from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.frontends.cli.main import run
 from outlast._internal.lab.hosts.state import runs_folder
 from outlast._internal.postgres.builds.install import find
+from outlast._internal.results.history.store import load_run
 
 RUNS = 60
 PLANTED = CHECKOUT / "tests/support" / "planted"
@@ -85,8 +86,23 @@ class Fleet:
         executor = self.address.replace("tcp", "dask")
         return ("campaign", str(self.folder.parent / "quick.yaml"), "--executor", executor, "--json", *words)
 
+    def run_directories(self) -> dict[str, Path]:
+        """Return a path to each run's directory in memory, by its name. Only a process that has it can show it."""
+        found = {}
+        for process in Path("/proc").glob("[0-9]*"):
+            with contextlib.suppress(OSError):
+                for state in ("", "0", "1"):
+                    for directory in Path(f"{process}/root{self.folder}", state).glob("remote-runs/*"):
+                        found.setdefault(directory.name, directory)
+        return found
+
+    def in_runs(self, pattern: str) -> list[Path]:
+        with contextlib.suppress(OSError):  # a process has just exited
+            return [path for directory in self.run_directories().values() for path in directory.glob(pattern)]
+        return []
+
     def labs(self) -> list[Path]:
-        return [*self.folder.glob("labs/*")]
+        return self.in_runs("labs/*")
 
 
 @pytest.fixture
@@ -123,7 +139,7 @@ def test_a_worker_runs_a_drill_file_and_returns_the_store_of_a_run_that_did_not_
     assert Path(row["store"]).is_relative_to(runs_folder())
     assert outlast("report", row["store"], "--json").json["acked"] == row["acked"] > 0
     assert str(fleet.folder) not in row["replay"]
-    assert fleet.labs() == [*fleet.folder.rglob("outlast-*")] == []
+    until(lambda: not fleet.run_directories(), "the run's files to go")
 
 
 def test_a_simulated_search_finds_the_same_on_a_worker_as_here(fleet: Fleet) -> None:
@@ -136,7 +152,7 @@ def test_a_simulated_search_finds_the_same_on_a_worker_as_here(fleet: Fleet) -> 
 
     fleet.add_workers(1)
     assert suspects("--executor", fleet.address.replace("tcp", "dask")) == suspects()
-    assert [*fleet.folder.rglob("outlast-*")] == []
+    until(lambda: not fleet.run_directories(), "the run's files to go")
 
 
 @pytest.mark.timeout(600)
@@ -159,7 +175,7 @@ def test_two_workers_assess_files_that_they_cannot_read(fleet: Fleet, tmp_path: 
         try:
             until(lambda: log.read_text().count("running:") > 1, "the files to be packed", 60)
             shutil.rmtree(files)
-            until(lambda: len({lab.parent for lab in fleet.folder.glob("[01]/labs/*")}) == 2, "two labs", 60)
+            until(lambda: len(fleet.labs()) == 2, "two labs", 60)
             until(
                 lambda: len(re.findall("passed:|found:|no verdict:", log.read_text())) > 1, "two results", 200
             )
@@ -169,8 +185,7 @@ def test_two_workers_assess_files_that_they_cannot_read(fleet: Fleet, tmp_path: 
             running.kill()
     assert "as-written" in result["cluster"]
     assert {one["acked_lost"] for one in result["tested"] if one["acked"]} == {0}, log.read_text()
-    until(lambda: not [*fleet.folder.glob("[01]/labs/*")], "the labs to be removed", 60)
-    until(lambda: not [*fleet.folder.glob("dask-*/worker-*/outlast-*")], "the copies to be removed", 60)
+    until(lambda: not fleet.run_directories(), "the labs and the copies to be removed", 60)
 
 
 @pytest.mark.slow
@@ -282,16 +297,16 @@ def test_a_killed_worker_is_reported_and_leaves_no_passwords(fleet: Fleet) -> No
     argv = command(*fleet.campaign("--runs", "1", "--duration", "4s", "--set", f"data={rows}"))
     with subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as campaign:
         try:
-            until(lambda: [*fleet.folder.glob("dask-*/*/outlast-*/runs/*")], "the run to start", 90)
-            [lab] = fleet.folder.glob("[01]/labs/*")
-            fleet.processes[1 + int(lab.parents[1].name)].kill()
+            until(lambda: fleet.in_runs("runs/*"), "the run to start", 90)
+            [directory] = fleet.run_directories().values()
+            fleet.processes[1 + int(directory.parents[1].name)].kill()
             out, err = campaign.communicate(timeout=scaled(120))
         finally:
             campaign.kill()
     assert re.search(r"retrying.*the Dask worker tcp://\S+ was lost", err), err
     row = json.loads(Path(json.loads(out)["store"], "runs.jsonl").read_text())
     assert row["tries"] > 1 and row["acked"]
-    until(lambda: not lab.exists() and not [*fleet.folder.rglob("outlast-*")], "the run's files to go", 60)
+    until(lambda: not fleet.run_directories(), "the run's files to go", 60)
     assert files_containing(fleet.folder, "sesame-4711") == []
 
 
@@ -307,32 +322,68 @@ def freeze_tree(pid: int) -> list[int]:
     return frozen
 
 
+def processes_with_files(fleet: Fleet) -> list[int]:
+    """Return the fleet's processes that have a run's directory mounted: its keeper, the run, and the lab."""
+    found = []
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            if f" {fleet.folder}/remote-runs" in (process / "mounts").read_text():
+                found.append(int(process.name))
+    return found
+
+
+def loop_devices_of(run_name: str) -> list[str]:
+    backing_files = []
+    for file in Path("/sys/block").glob("loop*/loop/backing_file"):
+        with contextlib.suppress(OSError):
+            backing_files.append(file.read_text())
+    return [path for path in backing_files if f"/{run_name}/labs/" in path]
+
+
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("has_loaded_data", [False, True])
-def test_a_worker_that_is_killed_with_its_run_leaves_no_passwords(
-    fleet: Fleet, has_loaded_data: bool
-) -> None:
+@pytest.mark.parametrize("victims", ["process tree", "control group"])
+def test_a_worker_that_is_killed_with_its_run_leaves_no_passwords(fleet: Fleet, victims: str) -> None:
     rows = fleet.user_files / "rows.sql"
     rows.write_text("CREATE TABLE logins AS SELECT 'sesame-4711' AS password;")
     fleet.add_workers(1)
-    argv = command(*fleet.campaign("--runs", "1", "--duration", "1h", "--set", f"data={rows}"))
+    settings = ("--set", f"data={rows}", "--set", "disks=on")
+    argv = command(*fleet.campaign("--runs", "1", "--duration", "1h", *settings))
     with subprocess.Popen(argv, stdout=subprocess.DEVNULL) as campaign:
         try:
-            until(lambda: [*fleet.folder.glob("labs/*/cluster.json")], "a lab", 90)
-            if has_loaded_data:
-                until(
-                    lambda: [*fleet.folder.glob("dask-*/*/outlast-*/runs/*/ops/*")], "the load to start", 90
-                )
-                assert files_containing(fleet.folder, "sesame-4711")
-            tree = freeze_tree(fleet.processes[1].pid)
-            assert len(tree) > 1
-            for pid in reversed(tree):
-                os.kill(pid, signal.SIGKILL)
-            until(lambda: not fleet.labs(), "the lab to be removed")
-            until(lambda: not [*fleet.folder.glob("dask-*/*/outlast-*")], "the run's files to be removed")
+            until(lambda: fleet.in_runs("runs/*/ops/*"), "the load to start", 90, poll_s=0.5)
+            [(name, directory)] = fleet.run_directories().items()
+            assert files_containing(directory, "sesame-4711")
+            assert loop_devices_of(name)
+            frozen = set(freeze_tree(fleet.processes[1].pid))
+            while victims == "control group" and (running := set(processes_with_files(fleet)) - frozen):
+                frozen.update(running, *map(freeze_tree, running))
+            for pid in frozen:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(pid, signal.SIGKILL)
+            until(lambda: not processes_with_files(fleet), "the run's processes to end")
+            until(lambda: not loop_devices_of(name), "the disks to be released")
         finally:
             campaign.kill()
     assert files_containing(fleet.folder, "sesame-4711") == []
+    assert [*fleet.folder.glob("remote-runs/*"), *fleet.folder.glob("labs/*")] == []
+
+
+@pytest.mark.timeout(300)
+def test_disk_faults_work_on_a_worker(fleet: Fleet) -> None:
+    timeline = """
+      - {at: 1s, fault: disk_slow, on: primary, params: {write_iops: 20}, heal: 2s}
+      - {at: 4s, fault: power_loss, on: all, heal: 1s}"""
+    drill = DRILL.replace(" []", timeline).replace("duration: 1s", "duration: 12s")
+    (fleet.folder.parent / "quick.yaml").write_text(drill)
+    fleet.add_workers(1)
+    done = outlast(*fleet.campaign("--runs", "1", "--set", "disks=on", "--set", "fsync=off"), timeout_s=250)
+    row = json.loads(Path(done.json["store"], "runs.jsonl").read_text())
+    assert row["verdict"] == "fail", row
+    history, _ = load_run(Path(row["store"]))
+    assert [(fault.fault, fault.effective) for fault in history.faults] == [
+        ("disk_slow", True),
+        ("power_loss", True),
+    ]
 
 
 @pytest.mark.timeout(400)

@@ -13,7 +13,7 @@ from outlast._internal.base.input_copies import INPUT_COPIES
 from outlast._internal.experiments import run_inputs
 from outlast._internal.experiments.campaigns.parcels import pack_run, run_parcel
 from outlast._internal.frontends.cli.main import run
-from outlast._internal.lab.hosts.state import runs_folder
+from outlast._internal.lab.hosts.state import runs_folder, state_folder
 from outlast._internal.places.as_written.reading.reader import read_stack
 from outlast._internal.postgres.own_data.source import DataFile
 
@@ -26,6 +26,7 @@ from outlast._internal.postgres.own_data.source import DataFile
         "workload: {pgbench: {scripts: [shell.sql]}}",
         "workload: {drivers: {only: [], argv: [sleep, '9']}}",
         "workload: append\ncluster: {preset: streaming, data: large.sql}",
+        "workload: append\ncluster: {preset: streaming, runtime: docker}",
     ],
 )
 def test_a_campaign_refuses_what_cannot_be_sent_before_it_connects(
@@ -55,7 +56,7 @@ def test_a_run_gets_past_the_check_of_its_build_only_if_the_worker_has_the_same(
     parcel = asyncio.run(pack_run(["drill", "switchover", *options]))
     build.write_text(workers_build)
 
-    result = asyncio.run(run_parcel(parcel, tmp_path / "scratch"))
+    result = asyncio.run(run_parcel(parcel))
 
     assert error in result.end.document["error"]["message"]
 
@@ -66,9 +67,9 @@ def test_a_parcel_runs_its_own_copy_and_errors_name_the_users_file(tmp_path: Pat
     parcel = asyncio.run(pack_run(["drill", "switchover", "--system", "streaming", "--set", f"data={rows}"]))
     assert isinstance(parcel, bytes)
     rows.unlink()
-    result = asyncio.run(run_parcel(parcel, tmp_path / "scratch"))
+    result = asyncio.run(run_parcel(parcel))
     assert f"{rows}: the file contains no SQL" in result.end.document["error"]["message"]
-    assert not (tmp_path / "scratch").exists()
+    assert [*state_folder().glob("remote-runs/*")] == []
 
 
 def test_a_remote_run_never_falls_back_on_a_file_of_its_machine(

@@ -14,6 +14,7 @@ from outlast._internal.base.config.sections import SECTIONS
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.drill.workloads import WORKLOADS
 from outlast._internal.drill.workloads.programs import ReadsUserFiles, RunsProgram
+from outlast._internal.lab.hosts.runtimes import DOCKER
 from outlast._internal.lab.interfaces.builds import program_of
 
 SENT_BYTES_MAX: Final = 1 << 30
@@ -52,6 +53,7 @@ def files_to_send(inputs: RunInputs) -> list[Path]:
     """
     paths: list[Path] = []
     if inputs.cluster is not None:
+        _refuse_containers(inputs.cluster)
         paths += map(Path, SECTIONS[data_paths.KEY].of(inputs.cluster))
     if inputs.drill is not None:
         paths += _workload_files(inputs.drill)
@@ -88,6 +90,16 @@ def require_builds(inputs: RunInputs, checksums: Mapping[str, str]) -> None:
                 key=f"bin.{name}",
                 hint=f"install the same build on every worker, or {_RUN_HERE}",
             )
+
+
+def _refuse_containers(spec: ClusterSpec) -> None:
+    """Raise ConfigError for the Docker runtime, whose daemon cannot see a worker's private directory in memory."""
+    if spec.runtime == DOCKER:
+        raise ConfigError(
+            "a Dask worker cannot use the docker runtime, which could leave passwords on its disk",
+            key="runtime",
+            hint=f"use the netns runtime, or {_RUN_HERE}",
+        )
 
 
 def _workload_files(drill: DrillSpec) -> list[Path]:

@@ -179,7 +179,7 @@ async def _run_on_worker(task: _Task) -> RemoteResult:
     if first_worker := await worker.scheduler.get_metadata(keys=[task.key], default=None):
         raise _WorkerLostError(first_worker)
     await worker.scheduler.set_metadata(keys=[task.key], value=worker.address)
-    run = asyncio.create_task(run_parcel(task.parcel, Path(worker.local_directory, task.key).absolute()))
+    run = asyncio.create_task(run_parcel(task.parcel))
     try:
         while not run.done():
             if worker.state.tasks[task.key].state == "cancelled":

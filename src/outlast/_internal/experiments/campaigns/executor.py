@@ -15,7 +15,6 @@ import secrets
 import signal
 import sys
 from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
-from functools import partial
 from pathlib import Path
 from typing import IO, Any, Final, Protocol, TypeVar, runtime_checkable
 
@@ -121,9 +120,13 @@ class LocalExecutor:
         await asyncio.sleep(seconds_until(self._start_ns))
 
 
-async def run_module(arguments: Sequence[str], folder: Path) -> RunEnd:
-    """Run ``python -m ARGUMENTS``, which stores its runs in ``folder``. Cancelling the call stops the process."""
-    process = await start_outlast(arguments, folder, asyncio.subprocess.DEVNULL, asyncio.subprocess.PIPE)
+async def run_module(
+    arguments: Sequence[str], folder: Path, prepare: Callable[[], None] | None = None
+) -> RunEnd:
+    """Run ``python -m ARGUMENTS`` as ``start_outlast`` does. Cancelling the call stops the process."""
+    process = await start_outlast(
+        arguments, folder, asyncio.subprocess.DEVNULL, asyncio.subprocess.PIPE, prepare
+    )
     ended = asyncio.ensure_future(process.communicate())
     try:
         out, said = await asyncio.shield(ended)
@@ -140,12 +143,25 @@ async def run_module(arguments: Sequence[str], folder: Path) -> RunEnd:
 
 
 async def start_outlast(
-    arguments: Sequence[str], folder: Path, stdin: int, stderr: int | IO[bytes]
+    arguments: Sequence[str],
+    folder: Path,
+    stdin: int,
+    stderr: int | IO[bytes],
+    prepare: Callable[[], None] | None = None,
 ) -> asyncio.subprocess.Process:
     """Start ``python -m ARGUMENTS``, without the working directory on its import path.
 
     The child stores its runs in ``folder``, and gets SIGTERM when this process ends.
+
+    Args:
+        prepare: Runs in the child before Python starts there.
     """
+
+    def prepare_child() -> None:
+        if prepare:
+            prepare()
+        die_with_parent(signal.SIGTERM)
+
     return await asyncio.create_subprocess_exec(
         *(sys.executable, "-P", "-m", *arguments),
         stdin=stdin,
@@ -154,7 +170,7 @@ async def start_outlast(
         limit=REPORT_BYTES_MAX,
         env={**os.environ, RUNS: str(folder), "OUTLAST_CHAOS_LOG_DIR": str(folder)},
         start_new_session=True,  # Ctrl-C must reach only this process, which then stops the child
-        preexec_fn=partial(die_with_parent, signal.SIGTERM),
+        preexec_fn=prepare_child,
     )
 
 

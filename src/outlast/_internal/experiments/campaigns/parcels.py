@@ -1,6 +1,7 @@
 """Moves a run between machines: its inputs go out as a parcel, and everything that it stored comes back.
 
-The functions are called in the order of their definition. A parcel holds passwords, so it is never in a named file.
+The functions are called in the order of their definition. A parcel holds passwords, so it is never in a named file
+on a disk.
 """
 
 from __future__ import annotations
@@ -9,7 +10,6 @@ import asyncio
 import io
 import json
 import os
-import shutil
 import tempfile
 import zipfile
 from collections.abc import Sequence
@@ -17,11 +17,15 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import IO, Final
 
-from outlast._internal.experiments.campaigns.cleaner import start_cleaner
+from outlast._internal.base.errors import UnavailableError
 from outlast._internal.experiments.campaigns.executor import run_module
+from outlast._internal.experiments.campaigns.memory_directory import MemoryDirectory, create_memory_directory
 from outlast._internal.experiments.campaigns.outcome import RunEnd
 
 _MODULE: Final = "outlast._internal.frontends.cli.remote_run"
+PARCEL: Final = "parcel"
+STORES: Final = "runs"
+_FAILED_STARTS: Final = "failed-starts"
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,14 +49,15 @@ async def pack_run(arguments: Sequence[str]) -> bytes | RunEnd:
         return end if end.code else file.read()
 
 
-async def run_parcel(parcel: bytes, scratch: Path) -> RemoteResult:
-    """Run a parcel on this machine. The directory ``scratch`` is created for the run, and removed after it."""
-    async with start_cleaner(scratch) as cleaner:
-        scratch.mkdir(mode=0o700)
-        try:
-            return await _run_in(scratch, parcel, cleaner)
-        finally:
-            shutil.rmtree(scratch, ignore_errors=True)
+async def run_parcel(parcel: bytes) -> RemoteResult:
+    """Run a parcel on this machine, with its files and labs in a directory that exists only in memory."""
+    try:
+        async with create_memory_directory() as directory:
+            return await _run_in(directory, parcel)
+    except UnavailableError as error:
+        return RemoteResult(
+            RunEnd(error.exit_code, {"error": {"message": error.message, "hint": error.hint}})
+        )
 
 
 def store_result(result: RemoteResult, directory: Path) -> RunEnd:
@@ -64,21 +69,26 @@ def store_result(result: RemoteResult, directory: Path) -> RunEnd:
         for member in archive.infolist():
             mode = member.external_attr >> 16 & 0o777
             Path(archive.extract(member, directory)).chmod(mode)
-    old_path = json.dumps(result.directory)[1:-1]
-    new_path = json.dumps(str(directory))[1:-1]
-    report = json.dumps(result.end.document).replace(old_path, new_path)
-    return replace(result.end, document=json.loads(report))
+    return _with_new_path(result.end, result.directory, directory)
 
 
-async def _run_in(scratch: Path, parcel: bytes, cleaner: IO[bytes]) -> RemoteResult:
-    stores = scratch / "runs"
-    with tempfile.TemporaryFile(dir=scratch) as file:
-        file.write(parcel)
-        file.flush()
-        end = await run_module([_MODULE, "run", _path_of(file), str(scratch), _path_of(cleaner)], stores)
-    if not stores.exists():
+async def _run_in(directory: MemoryDirectory, parcel: bytes) -> RemoteResult:
+    inside, outside = directory.inside, directory.outside
+    await asyncio.to_thread((outside / PARCEL).write_bytes, parcel)
+    end = await run_module([_MODULE, "run", str(inside)], outside / STORES, directory.enter)
+    end = _with_new_path(end, outside / STORES, inside / STORES)  # as in the report of a run that crashed
+    if (outside / _FAILED_STARTS).exists():
+        (outside / _FAILED_STARTS).rename(outside / STORES / _FAILED_STARTS)
+        end = _with_new_path(end, inside / _FAILED_STARTS, inside / STORES / _FAILED_STARTS)
+    if not (outside / STORES).exists():
         return RemoteResult(end)
-    return RemoteResult(end, str(stores), await asyncio.to_thread(_zip_directory, stores))
+    return RemoteResult(end, str(inside / STORES), await asyncio.to_thread(_zip_directory, outside / STORES))
+
+
+def _with_new_path(end: RunEnd, old: Path | str, new: Path) -> RunEnd:
+    old_text = json.dumps(str(old))[1:-1]
+    new_text = json.dumps(str(new))[1:-1]
+    return replace(end, document=json.loads(json.dumps(end.document).replace(old_text, new_text)))
 
 
 def _zip_directory(directory: Path) -> bytes:

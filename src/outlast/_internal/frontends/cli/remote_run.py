@@ -1,7 +1,7 @@
 """Packs a run on the user's machine, and runs it on another machine that has none of the user's files.
 
     python -m MODULE pack PARCEL ARGUMENTS…       reads the inputs of ``outlast ARGUMENTS``, and writes them to PARCEL
-    python -m MODULE run PARCEL DIRECTORY PIPE    runs that command in the scratch directory DIRECTORY
+    python -m MODULE run DIRECTORY                runs the parcel in DIRECTORY, and keeps all its files there
 
 Both steps run the real command, so the inputs and the Repeat command are those of a local run. A parcel is a pickle,
 like everything else that a Dask worker receives.
@@ -9,10 +9,8 @@ like everything else that a Dask worker receives.
 
 from __future__ import annotations
 
-import contextlib
 import os
 import pickle
-import resource
 import sys
 import tempfile
 from collections.abc import Mapping
@@ -24,6 +22,8 @@ import click
 
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.input_copies import INPUT_COPIES
+from outlast._internal.experiments.campaigns.memory_directory import use_as_state
+from outlast._internal.experiments.campaigns.parcels import PARCEL, STORES
 from outlast._internal.experiments.run_inputs import (
     INPUT_SOURCE,
     InputReader,
@@ -36,7 +36,7 @@ from outlast._internal.experiments.run_inputs import (
 from outlast._internal.frontends.cli.main import run
 from outlast._internal.frontends.cli.output import print_json
 from outlast._internal.frontends.cli.worker_exit import exit_on_sigterm
-from outlast._internal.lab.clusters.removal import CLEANER_PIPE
+from outlast._internal.lab.hosts.state import RUNS
 from outlast._internal.lab.interfaces.registry import system
 
 _SENT_VARIABLES: Final = ("OUTLAST_FETCH", "OUTLAST_POSTGRESQL")
@@ -101,19 +101,22 @@ def _read_content(path: Path) -> bytes | dict[str, bytes]:
         raise ConfigError(f"cannot read the file: {error.strerror}", file=str(path)) from error
 
 
-def run_parcel(file: Path, directory: Path, cleaner_pipe: Path) -> int:
-    """Run a packed command, and return its exit code. The names of its labs are written to ``cleaner_pipe``."""
+def run_parcel(directory: Path) -> int:
+    """Run the packed command in a ``MemoryDirectory``, and return its exit code."""
     exit_on_sigterm()
     os.chdir(directory)
-    with cleaner_pipe.open("w") as pipe, contextlib.ExitStack() as open_files:
-        CLEANER_PIPE.set(pipe)
-        return run(_unpack(file, open_files))
+    use_as_state(directory)
+    os.environ[RUNS] = str(directory / STORES)
+    os.environ["OUTLAST_CHAOS_LOG_DIR"] = str(directory / STORES)
+    tempfile.tempdir = str(directory)
+    return run(_unpack(directory / PARCEL))
 
 
-def _unpack(file: Path, open_files: contextlib.ExitStack) -> list[str]:
+def _unpack(file: Path) -> list[str]:
     """Make this process use a parcel's inputs in place of this machine's files. Return the command's arguments."""
     with file.open("rb") as opened:
         parcel: Parcel = pickle.load(opened)
+    file.unlink()
     _ignore_own_defaults()
     os.environ.update(parcel.variables)
     inputs, builds = parcel.inputs, parcel.builds
@@ -123,12 +126,12 @@ def _unpack(file: Path, open_files: contextlib.ExitStack) -> list[str]:
         return inputs
 
     INPUT_SOURCE.set(use_received)
-    INPUT_COPIES.by_path = {path: _write_copy(content, open_files) for path, content in parcel.files.items()}
+    INPUT_COPIES.by_path = {path: _write_copy(content) for path, content in parcel.files.items()}
     if parcel.configuration:
         # Imported here, because it is slow, and only a cluster that runs the user's files needs it.
         from outlast._internal.places.as_written.reading.known_stacks import receive
 
-        receive(_write_copy(parcel.configuration, open_files))
+        receive(_write_copy(parcel.configuration))
     return parcel.arguments
 
 
@@ -140,19 +143,14 @@ def _ignore_own_defaults() -> None:
             del os.environ[name]
 
 
-def _write_copy(content: bytes | dict[str, bytes], open_files: contextlib.ExitStack) -> Path:
-    """Write an unnamed file, which not even SIGKILL can leave behind, or a directory of links to such files."""
-    if isinstance(content, bytes):
-        file = open_files.enter_context(tempfile.TemporaryFile(dir=Path.cwd()))  # noqa: SIM115
-        file.write(content)
-        file.flush()
-        return Path(f"/proc/{os.getpid()}/fd/{file.fileno()}")
-    # A dump has one file for each table, and they all stay open.
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (min(soft + len(content), hard), hard))
+def _write_copy(content: bytes | dict[str, bytes]) -> Path:
+    """Write a file, or a directory of files, below the working directory. Return its path."""
     directory = Path(tempfile.mkdtemp(dir=Path.cwd()))
+    if isinstance(content, bytes):
+        (directory / "copy").write_bytes(content)
+        return directory / "copy"
     for name, member in content.items():
-        (directory / name).symlink_to(_write_copy(member, open_files))
+        (directory / name).write_bytes(member)
     return directory
 
 
@@ -160,4 +158,4 @@ if __name__ == "__main__":
     os.environ.setdefault("OPENBLAS_THREAD_TIMEOUT", "4")  # as in the outlast command
     if sys.argv[1] == "pack":
         sys.exit(pack(Path(sys.argv[2]), sys.argv[3:]))
-    sys.exit(run_parcel(Path(sys.argv[2]), Path(sys.argv[3]), Path(sys.argv[4])))
+    sys.exit(run_parcel(Path(sys.argv[2])))

@@ -21,7 +21,7 @@ from outlast._internal.base.errors import ClusterError, ConfigError, Unavailable
 from outlast._internal.base.extras import EXTRAS, MissingExtraError, missing
 from outlast._internal.lab.clusters.early_exit import failing_on_exit
 from outlast._internal.lab.clusters.lookup import lab_folder, write_spec
-from outlast._internal.lab.clusters.removal import register_with_cleaner, sweep, take_down
+from outlast._internal.lab.clusters.removal import sweep, take_down
 from outlast._internal.lab.clusters.service_registry import find_service, published_ports, start_services
 from outlast._internal.lab.clusters.spec_refusal import ignored_section, refused_service_build, spec_refusal
 from outlast._internal.lab.clusters.zone_links import apply_links
@@ -242,7 +242,6 @@ async def bring_up(
         progress(timeout_scaling.describe())
     start = now_ns()
     plan = _lab_plan(spec, ports)
-    register_with_cleaner(name)
     try:
         lab = await made_by.create(folder, plan)
     except FileExistsError as error:  # another process created it after the check above

@@ -8,9 +8,8 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import fcntl
-from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import Final, TextIO
+from typing import Final
 
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.errors import ConfigError, HostError
@@ -22,8 +21,6 @@ from outlast._internal.lab.hosts.residue import find_residue, take_census
 from outlast._internal.lab.hosts.state import SCRATCH_PROJECT, STARTED_PROJECT, labs_folder, state_folder
 
 GONE_TIMEOUT_S: Final = 5.0
-CLEANER_PIPE: Final[ContextVar[TextIO | None]] = ContextVar("cleaner_pipe", default=None)
-"""The pipe to a process that removes this process's labs after it has ended. Only remote runs have one."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,13 +36,6 @@ class Removal:
     lab: str
     removed: tuple[str, ...]
     residue: tuple[str, ...]
-
-
-def register_with_cleaner(name: str) -> None:
-    """Report a lab that is about to be created to this process's cleaner, if it has one."""
-    pipe = CLEANER_PIPE.get()
-    if pipe is not None:
-        print(name, file=pipe, flush=True)
 
 
 async def take_down(name: str) -> Removal:
