@@ -69,6 +69,9 @@ class TouredCluster:
         self.missing = ""
         self.switchover_error = self.rebuild_error = self.marker_error = self.hop = None
         self.features = ()
+        self.feature_watch = SimpleNamespace(
+            touring=lambda *_: contextlib.nullcontext(), duties=self.feature_duties
+        )
         self.pressure = 0.0
         self.lags = ()
         self.change(**mistakes)
@@ -364,7 +367,7 @@ async def run_step(
         watch=cluster,
         note_stuck_hop=cluster.note_stuck_hop,
         load=cluster,
-        feature_watch=SimpleNamespace(touring=contextlib.nullcontext, duties=cluster.feature_duties),
+        feature_watch=cluster.feature_watch,
         prepared=SimpleNamespace(drill=drill, plan=[planned], checkers=()),
         request=SimpleNamespace(seed=1, say=progress.append),
     )

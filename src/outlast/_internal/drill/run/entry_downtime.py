@@ -15,13 +15,16 @@ from outlast._internal.base.units import NS_PER_S
 from outlast._internal.lab.interfaces.features import ClientEntry, EntryProbe
 from outlast._internal.lab.interfaces.wait import stop_polling
 from outlast._internal.results.checkers.availability.relapses import HANG_NS_MIN
-from outlast._internal.results.history.features import FeatureState
-from outlast._internal.results.history.history import STEADY_S
+from outlast._internal.results.history.features import FeatureKind, FeatureState
+from outlast._internal.results.history.history import STEADY_S, FaultRecord
 
 PERIOD_S_MIN: Final = 1.0
 SAMPLES_PER_S_MAX: Final = 3
 _PAUSE_S: Final = 0.5
 _PAUSE_AFTER_RELAPSE_S: Final = 0.25
+_CLOSE_GAP_S_MAX: Final = 0.9
+"""Two probes are close if the time between them is shorter than this."""
+_PORTS: Final = (FeatureKind.PORT, FeatureKind.READ_PORT)
 PROMPT_S_MAX: Final = 1.5
 """A probe that takes longer has waited out an outage, for example in a pooler's queue."""
 
@@ -44,12 +47,16 @@ class _Outage:
 class EntryDowntimes:
     """The results of all probes of the entries, by route.
 
+    Args:
+        faults: The run's faults. The caller keeps this list up to date.
+
     Attributes:
         is_paused: Stops the sampling, which would take turns away from another probe of a round-robin port.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, faults: Sequence[FaultRecord] = ()) -> None:
         self.is_paused = False
+        self._faults = faults
         self._samples = defaultdict[str, list[_EntrySample]](list)
         self._skipping_ns: dict[str, float] = {}
 
@@ -59,10 +66,11 @@ class EntryDowntimes:
         probes = {entry.route: entry.sample for entry in entries if entry.sample}
         self._skipping_ns = {entry.route: entry.skipping_s * NS_PER_S for entry in entries}
         period_s = max(PERIOD_S_MIN, len(probes) / SAMPLES_PER_S_MAX)
+        ports = {entry.route for entry in entries if entry.kind in _PORTS}
 
         async def repeat(route: str, probe: EntryProbe) -> None:
             while True:
-                await asyncio.sleep(period_s)
+                await self._wait_for_turn(period_s, is_port=route in ports)
                 if not self.is_paused:
                     with contextlib.suppress(
                         ClusterError, HostError
@@ -74,6 +82,23 @@ class EntryDowntimes:
             yield
         finally:
             await stop_polling(*tasks)
+
+    async def _wait_for_turn(self, period_s: float, *, is_port: bool) -> None:
+        """Wait for ``period_s``, or only briefly while a fault calls for close probes.
+
+        A port gets them for as long as a fault lasts. Databases and logins can be many, so they get them only for
+        the first steady period of each fault.
+        """
+        due_ns = deadline_ns(period_s)
+        while (left_s := seconds_between(now_ns(), due_ns)) > 0:
+            await asyncio.sleep(min(left_s, _PAUSE_S))
+            fault_ns = self._latest_fault_ns()
+            if fault_ns and (is_port or seconds_between(fault_ns, now_ns()) < STEADY_S + 2 * _PAUSE_S):
+                return
+
+    def _latest_fault_ns(self) -> int:
+        """Return when the latest fault that still lasts began, or 0."""
+        return max((fault.started_ns for fault in self._faults if fault.healed_ns is None), default=0)
 
     async def recorded(self, route: str, probe: EntryProbe) -> FeatureState:
         """Run a probe, and record its result."""
@@ -99,16 +124,23 @@ class EntryDowntimes:
         return round(max(lengths_s, default=0.0), 1)
 
     async def stays_up(self, entry: ClientEntry, since_ns: int, confirm_s: float) -> bool:
-        """Probe an entry that has failed since some time, until it is steady or fails again.
+        """Probe an entry closely, until it is steady or fails.
 
-        The regular samples are too far apart for that: they can all fall between the failures.
+        The regular samples are too far apart for that: they can all fall between the failures. If the entry has not
+        failed since ``since_ns``, the close probes that it has already had count.
         """
-        outages = [outage for outage in self._outages(entry.route, since_ns) if outage.has_failures]
-        if not outages or entry.sample is None:
+        if entry.sample is None:
             return True
-        has_relapsed = len(outages) > 1 or outages[-1].has_relapsed
-        pause_s = _PAUSE_AFTER_RELAPSE_S if has_relapsed else _PAUSE_S
-        until_ns = deadline_ns(STEADY_S if has_relapsed else confirm_s)
+        outages = [outage for outage in self._outages(entry.route, since_ns) if outage.has_failures]
+        pause_s = _PAUSE_S
+        if not outages:
+            watch_s = self._unwatched_s(entry.route, max(since_ns, self._latest_fault_ns()), confirm_s)
+        elif len(outages) > 1 or outages[-1].has_relapsed:
+            watch_s = STEADY_S
+            pause_s = _PAUSE_AFTER_RELAPSE_S
+        else:
+            watch_s = confirm_s
+        until_ns = deadline_ns(watch_s)
         hang_ns = HANG_NS_MIN + entry.skipping_s * NS_PER_S
         while now_ns() < until_ns:
             began_ns = now_ns()
@@ -116,6 +148,22 @@ class EntryDowntimes:
             if not state.level or now_ns() - began_ns >= hang_ns:
                 return False
         return True
+
+    def _unwatched_s(self, route: str, since_ns: int, confirm_s: float) -> float:
+        """Return how much longer a route needs close probes, to have had them for ``confirm_s`` without a gap."""
+        first_ns = 0
+        last_ns = 0
+        for sample in self._samples[route]:
+            if sample.start_ns < since_ns or sample.end_ns is None or not sample.works:
+                continue
+            if seconds_between(last_ns, sample.start_ns) > _CLOSE_GAP_S_MAX:
+                first_ns = sample.start_ns
+            last_ns = max(last_ns, sample.end_ns)
+            if seconds_between(first_ns, last_ns) >= confirm_s:
+                return 0.0
+        if seconds_between(last_ns, now_ns()) > _CLOSE_GAP_S_MAX:
+            return confirm_s
+        return confirm_s - seconds_between(first_ns, now_ns())
 
     def is_steady(self, route: str, since_ns: int, confirm_s: float) -> bool:
         """Return whether service has lasted since the last failure: for ``confirm_s``, or longer after a relapse."""

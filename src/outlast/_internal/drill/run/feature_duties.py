@@ -58,16 +58,19 @@ class FeatureDuties:
 
     Args:
         before: The states of the features before the first fault.
+        faults: The run's faults. The caller keeps this list up to date.
 
     Attributes:
         failed: The state of each feature that has failed, by name. Its ``detail`` starts by saying when.
     """
 
-    def __init__(self, cluster: Cluster, before: Sequence[FeatureState]) -> None:
+    def __init__(
+        self, cluster: Cluster, before: Sequence[FeatureState], faults: Sequence[FaultRecord] = ()
+    ) -> None:
         self._cluster, self._features = cluster, cast("ShowsFeatures", cluster)
         self._entries = self._features.client_entries()
         self._before = {state.name: state for state in before}
-        self._downtimes = EntryDowntimes()
+        self._downtimes = EntryDowntimes(faults)
         self._first_primary: str | None = None
         self._visited: set[str | None] = set()
         self.failed: dict[str, FeatureState] = {}
@@ -120,7 +123,7 @@ class FeatureDuties:
     async def _confirm(
         self, duty: HostDuty, step: _StepEnd, watches: dict[str, asyncio.Task[bool]]
     ) -> HostDuty:
-        """Watch a sampled entry that has recovered under a fault, and fail it unless its service becomes steady.
+        """Watch a sampled entry that works under a fault, and fail it unless its service becomes steady.
 
         Entries with the same route share one of the ``watches``.
         """

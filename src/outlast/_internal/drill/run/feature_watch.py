@@ -85,12 +85,17 @@ class FeatureWatch:
             await wait_for(unobserved, FIRST_PROBE_TIMEOUT_S, "the cluster to show its features")
 
     @contextlib.asynccontextmanager
-    async def touring(self, cluster: Cluster) -> AsyncIterator[None]:
-        """Watch every port, database and login for ``duties``. Enter this before the first fault."""
+    async def touring(self, cluster: Cluster, faults: Sequence[FaultRecord] = ()) -> AsyncIterator[None]:
+        """Watch every port, database and login for ``duties``. Enter this before the first fault.
+
+        Args:
+            faults: The list that will record the faults. With it, the close probes that ``duties`` needs begin with
+                each fault, and seldom take extra time.
+        """
         if not isinstance(cluster, ShowsFeatures):
             yield
             return
-        self._duties = FeatureDuties(cluster, self._before.before if self._before else ())
+        self._duties = FeatureDuties(cluster, self._before.before if self._before else (), faults)
         async with self._duties.watching():
             yield
 

@@ -39,7 +39,7 @@ class TourNemesis(TourFaults):
 
     async def run(self) -> None:
         try:
-            async with self._features.touring(self._cluster):
+            async with self._features.touring(self._cluster, self.records):
                 await self._take_step_or_fail()
         except StepOverloadedError as error:
             self.proofs.excuse(self.proofs.under_test, error)

@@ -1,0 +1,94 @@
+"""A step without an outage proves a port only by a steady period of close probes."""
+
+from functools import partial
+
+import pytest
+from toured_cluster import TouredCluster, run_step
+
+from outlast._internal.base.clock import now_ns
+from outlast._internal.drill.run import feature_duties, feature_watch
+from outlast._internal.lab.interfaces.features import ClientEntry
+from outlast._internal.postgres.features.entries import entry_state
+from outlast._internal.results.history.features import FeatureKind, duty_of, feature_name
+from outlast._internal.results.history.history import STEADY_S
+
+pytestmark = pytest.mark.usefixtures("virtual_clock")
+
+PERIOD_S = 4
+"""The time between the regular samples of twelve entries."""
+
+
+class TwelveEntries(TouredCluster):
+    """A cluster whose first entry is down at some times while db3 is off."""
+
+    features_wait_s = 10
+
+    def __init__(self, kind, is_down=lambda _at_s: False):
+        super().__init__()
+        self.kind, self.is_down = kind, is_down
+        self.names = [feature_name(kind, f"vip:{5001 + number}") for number in range(12)]
+        self.probes = 0
+        self.feature_watch = feature_watch.FeatureWatch("direct", self)
+
+    async def probe(self, name):
+        self.probes += 1
+        is_down = self.off and name == self.names[0] and self.is_down(self.seconds(now_ns()))
+        return entry_state(self.kind, name, "closed" if is_down else "")
+
+    def client_entries(self):
+        probes = {name: partial(self.probe, name) for name in self.names}
+        return {
+            name: ClientEntry(self.kind, probe, (), sample=probe, route=name)
+            for name, probe in probes.items()
+        }
+
+    async def first_entry_states(self, names):
+        return [await self.probe(name) for name in names]
+
+
+@pytest.fixture(autouse=True)
+def _real_features(monkeypatch):
+    monkeypatch.setattr(feature_watch, "ShowsFeatures", TwelveEntries)
+    monkeypatch.setattr(feature_duties, "confirmation_s", lambda _limit_s: STEADY_S)  # as with usual timeouts
+
+
+def is_down_between_samples(at_s):
+    return 1.5 < at_s % PERIOD_S < 3.5
+
+
+@pytest.mark.parametrize("kind", [FeatureKind.READ_PORT, FeatureKind.DATABASE])
+@pytest.mark.parametrize("away_s", [0, 3, 15])
+async def test_an_entry_that_flaps_between_the_regular_samples_fails(kind, away_s):
+    cluster = TwelveEntries(kind, is_down_between_samples)
+    step = await run_step(cluster, "loss", on="db3", heal=away_s)
+    assert [duty.duty for duty in step.duties.values() if duty.state == "failed"] == [
+        duty_of(kind, cluster.names[0])
+    ]
+
+
+async def test_a_port_that_starts_to_flap_late_in_a_fault_fails():
+    cluster = TwelveEntries(FeatureKind.PORT, lambda at_s: at_s > 12 and is_down_between_samples(at_s))
+    step = await run_step(cluster, "loss", on="db3", heal=23)
+    assert len(step.failed) == 1
+
+
+@pytest.mark.parametrize("kind", [FeatureKind.READ_PORT, FeatureKind.DATABASE])
+@pytest.mark.parametrize("away_s", [7, 30])
+async def test_sound_entries_are_proved_while_the_step_waits_anyway(kind, away_s):
+    without_entries = await run_step(TouredCluster(), "loss", on="db3", heal=away_s)
+    step = await run_step(TwelveEntries(kind), "loss", on="db3", heal=away_s)
+    assert (step.failed, len(step.proved)) == ({}, len(without_entries.proved) + 12)
+    assert step.took_s == pytest.approx(without_entries.took_s, abs=0.1)
+
+
+async def test_a_short_fault_lasts_until_the_steady_period_is_complete():
+    cluster = TwelveEntries(FeatureKind.PORT)
+    step = await run_step(cluster, "loss", on="db3", heal=3)
+    assert step.failed == {}
+    assert cluster.times_s["undo off db3"] - cluster.times_s["off db3"] == pytest.approx(STEADY_S, abs=1)
+
+
+async def test_databases_are_not_probed_closely_throughout_a_long_fault():
+    cluster = TwelveEntries(FeatureKind.DATABASE)
+    await run_step(cluster, "loss", on="db3", heal=60)
+    assert cluster.probes < 12 * 40
