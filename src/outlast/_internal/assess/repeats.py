@@ -5,12 +5,13 @@ A repeat only adds a record to the journal. It can settle what an earlier run le
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import Final
 
-from outlast._internal.assess.cases import Attempt, Confirmed, FailureCase, Proof
+from outlast._internal.assess.cases import Attempt, CombinedFix, Confirmed, FailureCase, Proof, setting_texts
 from outlast._internal.assess.judge import judge_failure
 from outlast._internal.assess.outcome import DATA_KINDS
 from outlast._internal.assess.trials import Trial
@@ -87,6 +88,22 @@ def repeat_for_frequency(finding: Confirmed) -> PendingTrial | None:
         return None
     pending = repeat_as_control(finding)
     return replace(pending, is_extra=True) if pending else None
+
+
+def list_corroborated(findings: Sequence[Confirmed], fix: CombinedFix) -> set[FailureCase]:
+    """Return the failures that need no repeat, because others test the same remedy.
+
+    If ``RUNS_MAX`` failures showed a severe finding every time and one remedy cures them all, that is less likely to
+    be luck than if it cures one failure that showed its finding as often.
+    """
+    by_remedy: dict[tuple[str, ...], set[FailureCase]] = defaultdict(set)
+    for finding in findings:
+        trial = finding.case.first
+        has_always_shown = len(trial.showing(finding.kind)) == len(trial.judging(finding.kind))
+        if finding.kind in SEVERE and has_always_shown and (chosen := finding.remedy(fix)):
+            remedy, _attempt = chosen
+            by_remedy[setting_texts(remedy.settings)].add(finding.case)
+    return {case for cases in by_remedy.values() if len(cases) >= RUNS_MAX for case in cases}
 
 
 def repeat_as_control(finding: Confirmed) -> PendingTrial | None:

@@ -17,6 +17,7 @@ from outlast._internal.assess.repair.rounds import list_runs_with_change
 from outlast._internal.assess.repeats import (
     PendingTrial,
     cannot_start,
+    list_corroborated,
     list_runs_for_verdict,
     repeat_for_frequency,
     repeat_for_proof,
@@ -171,7 +172,7 @@ def _list_runs_for_fix(
     yield from list_runs_with_change(
         [case for case in after if case.experiment.drill.name not in latest.survived]
     )
-    if not proposal.is_final:
+    if not proposal.is_final and not _is_about_to_be_final(before, proposal):
         return
     for finding in unaccepted_findings(before):
         if pending := repeat_for_proof(finding.attempt(settings)):
@@ -179,11 +180,26 @@ def _list_runs_for_fix(
     yield from list_runs_with_change(after)
 
 
+def _is_about_to_be_final(before: Sequence[FailureCase], proposal: FixProposal) -> bool:
+    """Return whether the first change has cured a third of the findings, and only waits for the runs of the others.
+
+    The list may then take over the labs that become free. Otherwise the machine would idle for the length of a run.
+    """
+    if len(proposal.rounds) > 1 or proposal.experiments or any(list_runs_for_verdict(before)):
+        return False
+    (first,) = proposal.rounds
+    findings = unaccepted_findings(before)
+    cured = [finding for finding in findings if finding.is_cured_by(first.remedy.settings)]
+    return not first.findings and 3 * len(cured) >= len(findings)
+
+
 def _list_optional_runs(cases: Sequence[FailureCase], proposal: FixProposal) -> Iterator[PendingTrial]:
     """Yield the runs without which an assessment is complete."""
     findings = [group[0] for group in grouped(cases, proposal.offered)]
     if proposal.fix:
-        repeats = [repeat_for_frequency(finding) for finding in findings if finding.remedy(proposal.fix)]
+        corroborated = list_corroborated(unaccepted_findings(cases), proposal.fix)
+        doubtful = [finding for finding in findings if finding.case not in corroborated]
+        repeats = [repeat_for_frequency(finding) for finding in doubtful if finding.remedy(proposal.fix)]
         yield from sorted(filter(None, repeats), key=lambda pending: len(pending.trial.outcomes))
     for finding in findings:
         chosen = finding.remedy() if finding.is_accepted else None

@@ -56,6 +56,13 @@ async def test_a_loss_in_one_run_of_three_needs_six_clean_runs(assess):
     assert [spec.sync for drill, spec in labs.runs if drill.name == "partition"].count("on") == 6
 
 
+@pytest.mark.parametrize(("losing", "runs"), [({"partition"}, 5), ({"partition", "manager", "blip"}, 3)])
+async def test_failures_that_one_remedy_cures_stand_in_for_repeats(assess, losing, runs):
+    labs = ScriptedLabs(lambda drill, spec: Happening(lost=5 * (drill.name in losing and spec.sync == "off")))
+    assert (await assess(labs)).recommendation.verified
+    assert [spec.sync for _, spec in labs.runs].count("off") == runs
+
+
 async def test_a_fix_that_ends_automatic_recovery_asks_for_a_third_node(assess, monkeypatch):
     monkeypatch.setattr(type(system("streaming")), "remedies", lambda *_: [Remedy({"sync": "strict"}, "")])
     result = await assess(
