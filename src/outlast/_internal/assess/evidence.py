@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Final
 
 from outlast._internal.assess.outcome import Occurrence, RunOutcome
+from outlast._internal.base.wording import joined
 from outlast._internal.results.checkers.causes.novelty import is_new
 from outlast._internal.results.checkers.causes.stuck_hop import STUCK_HOP
 from outlast._internal.results.history.diagnosis import QuotedLogLine, Severity
@@ -31,7 +32,14 @@ def explain(occurrence: Occurrence, passing: Sequence[RunOutcome], *, is_settled
     conclusion = _blame_failed_unit(occurrence)
     if conclusion is None and is_settled:
         return occurrence
-    return replace(occurrence, cause=f"{occurrence.cause} {conclusion or UNDECIDED}".strip())
+    return replace(occurrence, cause=f"{occurrence.cause} {conclusion or _admit_doubt(occurrence)}".strip())
+
+
+def _admit_doubt(occurrence: Occurrence) -> str:
+    """A script can end without an error and still not do its job, so name those that had one to do."""
+    if not occurrence.called_scripts:
+        return UNDECIDED
+    return f"{UNDECIDED} Check {joined(occurrence.called_scripts)}, which ran after the fault."
 
 
 def _sets_run_apart(line: QuotedLogLine, passing: Sequence[RunOutcome]) -> bool:

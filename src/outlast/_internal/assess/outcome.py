@@ -34,6 +34,7 @@ class Occurrence:
         stuck_program: The program of that hop, or "".
         log_lines: The log lines that were new since the fault, the best first.
         script_lines: The lines of the user's scripts that may explain the finding, the best first.
+        called_scripts: The paths of the user's scripts that ran after the fault, other than health checks.
     """
 
     summary: str
@@ -48,6 +49,7 @@ class Occurrence:
     stuck_program: str = ""
     log_lines: tuple[QuotedLogLine, ...] = ()
     script_lines: tuple[ScriptLine, ...] = ()
+    called_scripts: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -67,6 +67,7 @@ def test_a_sound_cluster_has_no_odd_line(cluster):
         ("patroni", (PATRONI, PARAMETER, f"    synchronous_commit: local\n{PARAMETER}")),
         ("patroni", ("db2/**/patroni.service", "ExecStart=", "ExecStartPre=/bin/mkdir /run/x\nExecStart=")),
         ("patroni", ("**/haproxy.cfg", "db3 192.0.2.13:6432 check", "db3 192.0.2.13:6432 weight 0 check")),
+        ("patroni", (HAPROXY, "100:5001", "100:5002")),
         ("pgpool", ("db2/**/pgpool.conf", "enp0s8", "eth1")),
         ("pgpool", ("**/pgpool.conf", "backend_port2 = 5432", "backend_port2 = 5433")),
         ("repmgr", ("db2/**/promote.sh", "ssh root@pool", "sudo")),
@@ -182,9 +183,64 @@ def test_only_a_long_timer_is_guessed_at_and_only_after_a_wait(plant, has_waited
 
 def test_a_traced_line_is_named_although_every_host_has_it():
     traced = ScriptLine("db2", "/etc/repmgr/promote.sh", 6, "It failed.")
-    failed, caller = hypotheses(CLUSTERS / "repmgr", script_lines=(traced,))
+    failed, *others = hypotheses(CLUSTERS / "repmgr", script_lines=(traced,))
+    caller, removal = sorted(others, key=lambda entry: len(entry.settings))
+    assert (removal.action, len(removal.settings)) == ("removing the line", 3)
+    assert "better to correct it" in removal.reservation
     assert (caller.settings, caller.lines[0].line) == ({}, 10)
     assert (failed.settings, failed.lines[0].text) == ({}, "ssh root@pool systemctl reload pgbouncer")
+
+
+def test_an_option_is_guessed_at_only_in_a_script_that_ran_after_the_fault(plant):
+    directory = plant("repmgr", ("**/promote.sh", "standby promote", "standby promote --dry-run"))
+
+    def in_script(**clues):
+        found = hypotheses(directory, program="repmgrd", is_unexplained=True, **clues)
+        return [entry for entry in found if entry.lines[0].file.endswith("promote.sh")]
+
+    (only,) = in_script(called_scripts=("/etc/repmgr/promote.sh",))
+    assert_restores(only, directory, "repmgr")
+    assert only.reservation and in_script() == []
+
+
+@pytest.mark.parametrize(
+    ("cluster", "mistake", "error"),
+    [
+        (
+            "pgpool",
+            ("**/failover.sh", "postgresql/15/main", "postgresql/14/main"),
+            'pg_ctl: directory "/var/lib/postgresql/14/main" does not exist',
+        ),
+        (
+            "pgpool",
+            ("**/follow.sh", "reload postgresql", "reload postgersql"),
+            "Failed to reload postgersql.service: Unit postgersql.service not found.",
+        ),
+        (
+            "repmgr",
+            ("**/promote.sh", "/usr/lib/postgresql/15/bin/repmgr", "repgmr"),
+            "promote.sh: line 3: repgmr: command not found",
+        ),
+    ],
+)
+def test_a_name_that_an_error_quotes_gets_its_spelling_from_the_other_lines(plant, cluster, mistake, error):
+    directory = plant(cluster, mistake)
+    first = hypotheses(directory, error)[0]
+    assert first.is_named and not first.reservation
+    assert_restores(first, directory, cluster)
+
+
+def test_a_similar_name_is_not_tried_in_a_command_that_erases(plant):
+    directory = plant("pgpool", ("**/follow.sh", "set -e", "set -e\nrm -r /var/lib/postgresql/14/main"))
+    (only,) = hypotheses(directory, "rm: cannot remove '/var/lib/postgresql/14/main': No such file")
+    assert only.settings == {} and "erase data" in only.lines[0].reason
+
+
+def test_the_settings_of_other_programs_are_guessed_at_last(plant):
+    found = hypotheses(CLUSTERS / "patroni", program="haproxy", is_unexplained=True)
+    batches = list(dict.fromkeys(entry.batch for entry in found))
+    assert batches[0] == "haproxy" and "pgbouncer" in batches
+    assert not any(entry.is_named for entry in found)
 
 
 def test_an_edit_joins_a_known_remedy_in_the_same_file(plant):

@@ -8,7 +8,7 @@ from typing import Final
 from outlast._internal.assess.outcome import RunOutcome
 from outlast._internal.assess.reading.shown_run import ShownRun
 from outlast._internal.results.history.assessment import FindingKind
-from outlast._internal.results.report.scripts import ScriptSymptom, explaining_lines
+from outlast._internal.results.report.scripts import ScriptSymptom, explaining_lines, list_scripts_since_fault
 
 _STUCK_KINDS: Final = (
     FindingKind.NO_FAILOVER,
@@ -31,7 +31,11 @@ def add_script_lines(outcome: RunOutcome, run: ShownRun) -> RunOutcome:
         if kind in (FindingKind.NO_FAILOVER, FindingKind.SLOW_RECOVERY) and run.has_failed_over:
             # A script that keeps the former primary down does not keep the clients from its successor.
             calls = [call for call in calls if call.host != run.primaries[0] or call.host == symptom.host]
-        found[kind] = replace(occurrence, script_lines=explaining_lines(calls, run.faults, symptom))
+        found[kind] = replace(
+            occurrence,
+            script_lines=explaining_lines(calls, run.faults, symptom),
+            called_scripts=list_scripts_since_fault(calls, run.faults),
+        )
     failed = set()
     for call in run.scripts:
         if call.at_s >= 0:

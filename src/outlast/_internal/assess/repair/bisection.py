@@ -19,7 +19,7 @@ from outlast._internal.results.history.diagnosis import LineSpan
 
 _SIDE_BY_SIDE: Final = 3
 _BATCH_SIZE_MAX: Final = 12
-_WAVES_MAX: Final = 2
+_WAVES_MAX: Final = 3
 """How many sets of batches are tried before the search gives up. Narrowing a cure does not count."""
 
 Batch = Sequence[Hypothesis]

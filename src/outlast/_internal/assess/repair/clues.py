@@ -44,6 +44,7 @@ def gather_clues(finding: Confirmed, passing: Sequence[RunOutcome]) -> Clues:
         observed=occurrence.summary,
         log_lines=tuple(dict.fromkeys(log_lines)),
         script_lines=tuple(dict.fromkeys(script_lines)),
+        called_scripts=occurrence.called_scripts,
         warned_lines=frozenset(warned) if run.has_failed_duty else frozenset(),
         is_unexplained=not is_about_data
         and not occurrence.script_lines

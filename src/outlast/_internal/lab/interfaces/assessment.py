@@ -105,6 +105,7 @@ class Clues:
         hosts: The hosts that took part in the failure, the likeliest first.
         program: The program that was stuck, or "".
         observed: What the probes of the failed duty saw.
+        called_scripts: The paths of the user's scripts that ran after the fault.
         warned_lines: The file and the line of each warning of the review.
         is_unexplained: Whether a guess at the stuck program's settings is worth a run.
         has_waited: Whether the stuck program may have been waiting for a timer.
@@ -115,6 +116,7 @@ class Clues:
     observed: str = ""
     log_lines: tuple[QuotedLogLine, ...] = ()
     script_lines: tuple[ScriptLine, ...] = ()
+    called_scripts: tuple[str, ...] = ()
     warned_lines: frozenset[tuple[str, int]] = frozenset()
     is_unexplained: bool = False
     has_waited: bool = False

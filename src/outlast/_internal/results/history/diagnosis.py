@@ -50,12 +50,14 @@ class ScriptLine:
     Attributes:
         path: The script's path on its host.
         sentence: What the line did. It names the script, the line and the host.
+        error: The line's error output.
     """
 
     host: str
     path: str
     line: int
     sentence: str
+    error: str = ""
 
 
 @dataclass(frozen=True, slots=True)

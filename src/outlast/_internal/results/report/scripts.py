@@ -79,6 +79,14 @@ def explaining_lines(
     return tuple(lines.values())[:LINES_MAX]
 
 
+def list_scripts_since_fault(calls: Sequence[TracedCall], faults: Sequence[FaultReport]) -> tuple[str, ...]:
+    """Return the paths of the scripts that were first called after a fault. Those that always run are left out."""
+    fault_s = min(map(_start_s, faults), default=0.0)
+    routine = {call.path for call in calls if call.is_probe or 0 <= call.at_s < fault_s}
+    paths = [call.path for call in calls if call.last_s >= fault_s and call.path not in routine]
+    return tuple(dict.fromkeys(paths))
+
+
 def notable_sentences(calls: Sequence[TracedCall], faults: Sequence[FaultReport]) -> list[str]:
     """Return what a failed drill's short verdict shows: suspect lines, and the services that scripts stopped."""
     sentences = [line.sentence for line in explaining_lines(calls, faults, ScriptSymptom())]
@@ -95,7 +103,7 @@ def _script_line(call: TracedCall, step: TracedStep) -> ScriptLine:
     sentence += f": `{step.text}`"
     if step.error_output:
         sentence += f" ({step.error_output[-1].rstrip('.')})"
-    return ScriptLine(call.host, call.path, step.line, f"{sentence}.")
+    return ScriptLine(call.host, call.path, step.line, f"{sentence}.", " ".join(step.error_output))
 
 
 def _start_s(fault: FaultReport) -> float:

@@ -20,6 +20,8 @@ class EditSource(Enum):
     SIBLINGS = auto()
     """The lines of the same file that say the same about other nodes."""
     ONE_PEER = auto()
+    NEAR_MISS = auto()
+    """Other lines, which have nearly the same path or name as one that an error complains about."""
     DEFAULT = auto()
 
 
@@ -40,6 +42,11 @@ class LineEdit:
     @property
     def new_text(self) -> str:
         return "".join(line.raw.removesuffix("\n") + "\n" for line in self.new)
+
+    @property
+    def is_removal(self) -> bool:
+        """Whether nothing is left of the old lines, except perhaps the shell's command that does nothing."""
+        return all(line.text == ":" for line in self.new)
 
     @property
     def has_secret(self) -> bool:

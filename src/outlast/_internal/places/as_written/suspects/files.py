@@ -23,6 +23,7 @@ _SETTING: Final = re.compile(
     r"(?:- |export |Environment=\"?)?(?P<name>%?[A-Za-z_*][\w.-]*)(?:\s*=\s*|:\s+|:$|\s+|$)(?P<value>.*)"
 )
 _COMMENT: Final = re.compile(r"^\s*(?:#(?!!/)|;(?!;)).*|\s+#[^'\"]*$")
+_CONTINUED: Final = re.compile(r"\b(if|then|else|fi|do|done|case|esac)\b|<<|[\\{}()|&;]$(?<!\w[})])")
 _SECTION: Final = re.compile(r"\[([\w .-]+)\]")
 _PASSWORD_FILE: Final = re.compile(r"pass|pwd|userlist|secret|token|pcp\.conf|key$|\.(pem|crt)$|^id_")
 
@@ -58,6 +59,11 @@ class FileLine:
     def value(self) -> str:
         setting = _SETTING.fullmatch(self.text)
         return setting["value"].strip("'\"") if setting else self.text
+
+    @property
+    def is_continued(self) -> bool:
+        """Whether this line of a script may not make sense without its neighbours."""
+        return bool(_CONTINUED.search(self.text))
 
     def rewritten(self, raw: str) -> FileLine:
         """Return the line with other content."""

@@ -53,6 +53,7 @@ _ACCESS: Final = re.compile(
 _ACCESS_VALUE: Final = re.compile(
     r"(?i)ssl|\btls|https|verify|insecure|HostKey|iptables|\bnft\b|\bchmod\b| -k\b"
 )
+_PORT: Final = re.compile(r"(?<=[\d*\]]):\d{2,5}(?![\w:./])")
 _ONLY_ONCE: Final = re.compile(r"^bootstrap/(?!dcs)")
 _OFF: Final = re.compile(r"(?i)|off|false|no|none|0|local|manual|minimal|:|(/usr)?/bin/true|exit 0")
 _LEVELS: Final = {"automatic": 1, "remote_write": 1, "replica": 1, "remote_apply": 3}
@@ -71,7 +72,10 @@ def is_off(value: str | None) -> bool:
 
 def refusal_reason(candidate: CandidateEdit) -> str | None:
     """Return why an edit must not be tried, or None."""
-    edit = candidate.edits[0]
+    return next(filter(None, (_refuse_edit(edit, candidate) for edit in candidate.edits)), None)
+
+
+def _refuse_edit(edit: LineEdit, candidate: CandidateEdit) -> str | None:
     is_agreed = len(candidate.peers) > 1 or candidate.source is EditSource.SIBLINGS
     if edit.has_secret and not _removes_stray_secret(candidate):
         return "it may hold a secret"
@@ -107,11 +111,14 @@ def _removes_stray_secret(candidate: CandidateEdit) -> bool:
 
 def reservation(candidate: CandidateEdit) -> str | None:
     """Return why the user must decide on an edit that cures a failure, or None if it may go into the patch."""
-    edit = candidate.edits[0]
+    return next(filter(None, (_reserve_edit(edit, candidate) for edit in candidate.edits)), None)
+
+
+def _reserve_edit(edit: LineEdit, candidate: CandidateEdit) -> str | None:
     if edit.has_secret:
         return "no patch may show a line that holds a secret"
     file = edit.file
-    paths = [] if file.is_script else list(changed_settings(edit))
+    paths = [] if file.is_script or _changes_only_port(edit) else list(changed_settings(edit))
     if any(_ACCESS.search(path) for path in (file.path, *paths)) or _ACCESS_VALUE.search(
         " ".join(["", *changed_words(edit)])
     ):
@@ -122,9 +129,17 @@ def reservation(candidate: CandidateEdit) -> str | None:
         )
     is_dispensable = candidate.peers and all(_HARMLESS_PREPARATION.fullmatch(line.value) for line in edit.old)
     is_units_step = any(map(_UNIT_HOOK.search, paths)) and not is_dispensable
-    if (file.is_script or is_units_step) and not edit.new:
+    if (file.is_script or is_units_step) and edit.is_removal:
         return "that step may be there for a reason, so it may be better to correct it"
+    if file.is_script and candidate.source is EditSource.DEFAULT:
+        return "that option may be there for a reason"
     return None
+
+
+def _changes_only_port(edit: LineEdit) -> bool:
+    """Return whether a listener keeps its address, so that no more clients can reach it."""
+    old, new = ([_PORT.sub(":", line.text) for line in lines] for lines in (edit.old, edit.new))
+    return old == new
 
 
 def changed_words(edit: LineEdit) -> set[str]:

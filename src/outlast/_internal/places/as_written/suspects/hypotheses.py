@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from itertools import filterfalse
 from typing import Final
 
 from outlast._internal.base.config.cluster import ClusterSpec
@@ -23,15 +24,23 @@ from outlast._internal.places.as_written.suspects.guards import (
     reservation,
 )
 from outlast._internal.places.as_written.suspects.names import HostNames
+from outlast._internal.places.as_written.suspects.near_misses import Vocabulary
 from outlast._internal.places.as_written.suspects.peers import compare_with_peers
-from outlast._internal.places.as_written.suspects.ranking import TELLING, TRACED, EvidenceScale, is_inert
+from outlast._internal.places.as_written.suspects.ranking import (
+    TELLING,
+    TRACED,
+    EvidenceScale,
+    is_inert,
+    list_errors,
+)
 from outlast._internal.places.as_written.suspects.shared_lines import list_shared_edits
 from outlast._internal.results.history.diagnosis import SuspectLine
 
 _WITHOUT_USEFUL_DEFAULT: Final = re.compile(
     r"(host|hostssl|local|addr|address|addresses|url|port|dir|directory|directories|file|name|user|conninfo|monitor|cluster"
     r"|interface|_id|include|socket|_type|_hba)s?\d*$|(^|/)(mode|type|state|daemon|log|description|wantedby|after|wants"
-    r"|restart|killmode|nodekind|auth_method|hba_level|hot_standby|use_\w+|backend_clustering_mode)$"
+    r"|restart|killmode|nodekind|auth_method|hba_level|backend_clustering_mode)$"
+    r"|use_(slots|replication_slots|pg_rewind|watchdog)$"
     r"|^(bootstrap/initdb|global|global_defs)(/|$)"
 )
 """Matches the settings that a cluster needs. Removing one on a guess would only hide whether the other guesses help."""
@@ -62,7 +71,15 @@ class FileSuspects:
         # The first primary is set up differently from its standbys by design.
         founder = next((file for file in self._files if file.path == FIRST_BOOT and file.role == NODE), None)
         compared = [file for file in self._files if file is not founder]
-        candidates = [*compare_with_peers(compared, self._names), *list_shared_edits(compared, self._names)]
+        candidates = list(compare_with_peers(compared, self._names))
+        self._odd_lines: set[FileLine] = set()
+        for candidate in candidates:
+            if candidate.is_odd:
+                self._odd_lines.update(candidate.edits[0].old)
+        for shared in list_shared_edits(compared, self._names):
+            if not shared.edits[0].file.is_script or not self._has_better_edit(shared):
+                candidates.append(shared)
+        self._vocabulary = Vocabulary(self._files, self._names)
         distinct: dict[str, CandidateEdit] = {}
         for candidate in sorted(candidates, key=lambda candidate: candidate.source.value):
             distinct.setdefault(str(candidate.settings), candidate)
@@ -71,13 +88,18 @@ class FileSuspects:
     def list_hypotheses(self, clues: Clues) -> list[Hypothesis]:
         scale = EvidenceScale(clues, self._files, self._names)
         weighed = [(TRACED, hypothesis) for hypothesis in self._list_traced(clues)]
-        for candidate in self._candidates:
+        corrections = self._vocabulary.list_corrections(list_errors(clues))
+        for candidate in (*self._candidates, *filterfalse(self._has_better_edit, corrections)):
             if hypothesis := _form_hypothesis(candidate, scale, clues):
                 weighed.append((scale.weigh(candidate), hypothesis))
         ranked = [hypothesis for _, hypothesis in sorted(weighed, key=lambda pair: -pair[0])]
         if clues.is_unexplained and ranked and _is_strong_but_untestable(ranked[0], clues):
             return self.list_hypotheses(replace(clues, is_unexplained=False))
         return ranked
+
+    def _has_better_edit(self, candidate: CandidateEdit) -> bool:
+        """Return whether the peers agree on another version of a candidate's line."""
+        return not self._odd_lines.isdisjoint(candidate.edits[0].old)
 
     def _list_traced(self, clues: Clues) -> Iterator[Hypothesis]:
         for traced in clues.script_lines:
@@ -96,12 +118,8 @@ def _form_hypothesis(candidate: CandidateEdit, scale: EvidenceScale, clues: Clue
     is_quoted = scale.weigh_evidence(candidate) >= TELLING
     is_odd = candidate.is_odd
     refusal = refusal_reason(candidate)
-    if not is_odd and not is_quoted:
-        is_guess = (
-            clues.is_unexplained and scale.is_of_stuck_program(first.file) and _is_worth_a_guess(candidate)
-        )
-        if refusal or not is_guess:
-            return None
+    if not is_odd and not is_quoted and (refusal or not _is_worth_a_guess(candidate, scale, clues)):
+        return None
     if not is_odd and _is_timer(first) and not (clues.has_waited or is_quoted):
         return None
     reason = _give_reason(candidate, is_quoted=is_quoted)
@@ -111,6 +129,8 @@ def _form_hypothesis(candidate: CandidateEdit, scale: EvidenceScale, clues: Clue
     if is_odd:
         is_near = first.file.host in clues.hosts or scale.is_of_stuck_program(first.file)
         is_named = is_quoted or (is_near and not is_inert(candidate))
+    elif candidate.source is EditSource.NEAR_MISS:
+        is_named = True
     elif clues.script_lines:
         is_named = scale.calls_failed_script(first)
     else:
@@ -121,7 +141,7 @@ def _form_hypothesis(candidate: CandidateEdit, scale: EvidenceScale, clues: Clue
         action="" if refusal else _describe_action(edits[0]),
         reservation=reservation(candidate) or "",
         is_named=is_named,
-        is_quoted=is_quoted,
+        is_quoted=is_quoted and candidate.source is not EditSource.NEAR_MISS,
         batch=_choose_batch(candidate, is_quoted=is_quoted),
     )
 
@@ -135,30 +155,49 @@ def _is_timer(edit: LineEdit) -> bool:
     return any(map(_TIMER.search, changed_settings(edit)))
 
 
-def _is_worth_a_guess(candidate: CandidateEdit) -> bool:
-    """Return whether to try a default although nothing points at its line. A timer must be long enough to matter."""
-    if candidate.source is not EditSource.DEFAULT or is_inert(candidate):
+def _is_worth_a_guess(candidate: CandidateEdit, scale: EvidenceScale, clues: Clues) -> bool:
+    """Return whether to try a default although nothing points at its line.
+
+    A program may be stuck because of another, so the settings of the others are tried too, but last.
+    """
+    edit = candidate.edits[0]
+    if not clues.is_unexplained or candidate.source is not EditSource.DEFAULT or is_inert(candidate):
         return False
-    for path, (old, new) in changed_settings(candidate.edits[0]).items():
-        if old is None or new is not None or is_off(old):
-            continue
-        if path.endswith("execstop") and re.search(r"\b(stop|kill)\b", old):
-            return False
-        if _WITHOUT_USEFUL_DEFAULT.search(path) or (_TIMER.search(path) and not _LONG_TIME.search(old)):
-            return False
-    return True
+    if edit.file.is_script:
+        return edit.file.path in clues.called_scripts and not edit.is_removal
+    if not scale.is_of_stuck_program(edit.file) and (_is_timer(edit) or not edit.file.programs):
+        return False
+    removed = {path: old for path, (old, new) in changed_settings(edit).items() if old and new is None}
+    return all(_may_help_to_remove(path, value) for path, value in removed.items())
+
+
+def _may_help_to_remove(path: str, value: str) -> bool:
+    if is_off(value):
+        return True
+    if path.endswith("execstop"):
+        return not re.search(r"\b(stop|kill)\b", value)
+    if _TIMER.search(path) and not _LONG_TIME.search(value):
+        return False  # too short to explain a wait
+    return not _WITHOUT_USEFUL_DEFAULT.search(path)
 
 
 def _choose_batch(candidate: CandidateEdit, *, is_quoted: bool) -> str:
     if candidate.is_odd:
         return candidate.source.name
-    return "" if is_quoted else " ".join(candidate.edits[0].file.programs)
+    if is_quoted:
+        return ""
+    file = candidate.edits[0].file
+    return file.path if file.is_script else " ".join(file.programs)
 
 
 def _give_reason(candidate: CandidateEdit, *, is_quoted: bool) -> str:
     edit = candidate.edits[0]
     if candidate.source is EditSource.SIBLINGS:
         return "It differs from the lines for the other nodes."
+    if candidate.source is EditSource.NEAR_MISS:
+        return f"An error quotes this line's path or name. Other lines suggest {_quote(edit.new)}."
+    if candidate.source is EditSource.DEFAULT and edit.file.is_script:
+        return "The script ran after the fault, and no host has another version of this line."
     if candidate.source is EditSource.DEFAULT:
         return "The logs or the review point to this setting." if is_quoted else "It overrides a default."
     peers = joined(candidate.peers)
@@ -173,7 +212,7 @@ def _give_reason(candidate: CandidateEdit, *, is_quoted: bool) -> str:
 
 
 def _describe_action(edit: LineEdit) -> str:
-    if not edit.new:
+    if edit.is_removal:
         return "removing the line"
     return f"changing the line to {_quote(edit.new)}" if edit.old else f"adding {_quote(edit.new)}"
 

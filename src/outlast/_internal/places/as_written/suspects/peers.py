@@ -15,8 +15,6 @@ from outlast._internal.places.as_written.suspects.files import FileLine, LinedFi
 from outlast._internal.places.as_written.suspects.guards import is_off
 from outlast._internal.places.as_written.suspects.names import HostNames
 
-_CONTINUED: Final = re.compile(r"\b(if|then|else|fi|do|done|case|esac)\b|<<|[\\{}()|&;]$(?<!\w[})])")
-"""Matches a line of a script that may not make sense without its neighbours."""
 _WORD: Final = re.compile(r"[\w.]+")
 _SIMILARITY_MIN: Final = 0.75
 
@@ -108,9 +106,7 @@ class _FileComparison:
             gap = own[own_start - 1].index + 1 if own_start else 0
             if kind == "equal":
                 continue
-            is_one_command = self._file.is_script and any(
-                _CONTINUED.search(line.text) for line in (*old, *new)
-            )
+            is_one_command = self._file.is_script and any(line.is_continued for line in (*old, *new))
             if is_one_command or _is_one_substitution(old, new, is_script=self._file.is_script):
                 yield LineEdit(self._file, old[0].index if old else gap, old, new)
             else:

@@ -18,6 +18,7 @@ _BY_SOURCE: Final = {
     EditSource.PEERS: 4,
     EditSource.SIBLINGS: 4,
     EditSource.ONE_PEER: -1,
+    EditSource.NEAR_MISS: 1,
     EditSource.DEFAULT: 0,
 }
 TRACED: Final = 10.0
@@ -78,12 +79,25 @@ class EvidenceScale:
 
     def weigh_evidence(self, candidate: CandidateEdit) -> float:
         """Weigh what points at the line itself: a trace, the review, or the words of a log."""
-        pointers = max(map(self._weigh_pointers, candidate.edits))
         first = candidate.edits[0]
+        if candidate.source is EditSource.NEAR_MISS:
+            return _QUOTED
+        if first.file.is_script and candidate.source is EditSource.DEFAULT:
+            return self._weigh_shared_command(candidate)
+        pointers = max(map(self._weigh_pointers, candidate.edits))
         is_bystanders = first.file.programs and not self.is_of_stuck_program(first.file)
         if (is_bystanders or first.has_secret) and not candidate.is_odd:
             return pointers
         return pointers + self._weigh_mentions(first)
+
+    def _weigh_shared_command(self, candidate: CandidateEdit) -> float:
+        """Weigh a line that a script has on every host. It must have failed, or have run and be quoted by a log."""
+        first = candidate.edits[0]
+        if TRACED in map(self._weigh_pointers, candidate.edits):
+            return _QUOTED
+        if first.file.path not in self._clues.called_scripts or first.has_secret:
+            return 0
+        return max(0.0, self._weigh_mentions(first) - 1)
 
     def is_of_stuck_program(self, file: LinedFile) -> bool:
         return not self._programs.isdisjoint(file.programs)
@@ -147,6 +161,12 @@ class EvidenceScale:
         return {term for term in terms if self._frequency[term] <= _COMMON_LINES}
 
 
+def list_errors(clues: Clues) -> list[str]:
+    """Return what the user's scripts and the best log lines complained about."""
+    logged = [line.text for line in clues.log_lines[:_BEST_LINES] if line.severity >= Severity.WARNING]
+    return [*(traced.error for traced in clues.script_lines), *logged]
+
+
 def is_inert(candidate: CandidateEdit) -> bool:
     paths = changed_settings(candidate.edits[0])
     return bool(paths) and all(map(_INERT.search, paths))
@@ -154,7 +174,7 @@ def is_inert(candidate: CandidateEdit) -> bool:
 
 def _find_words(text: str) -> set[str]:
     """Return the stems of a text's words, so that "connections" meets "connection"."""
-    words = {word.lower()[:6] for word in re.findall(r"[A-Z]?[a-z]{3,}|[A-Z]{3,}", text)}
+    words = {word.lower()[:5] for word in re.findall(r"[A-Z]?[a-z]{3,}|[A-Z]{3,}", text)}
     return words - {"the", "for", "not", "and", "log", "error", "true", "false", "from", "with"}
 
 

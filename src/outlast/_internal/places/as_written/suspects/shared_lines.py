@@ -1,10 +1,14 @@
-"""Edits for a mistake that every host may have: a setting's default, or what the file says about the other nodes."""
+"""Edits for a mistake that every host may have.
+
+They restore a setting's default, leave out a script's command or option, or copy what the file says about other nodes.
+"""
 
 from __future__ import annotations
 
 import re
 from collections import Counter
 from collections.abc import Hashable, Iterator, Sequence
+from itertools import pairwise
 from typing import Final
 
 from outlast._internal.deployment.formats.haproxy.sections import options_in
@@ -23,12 +27,14 @@ def list_shared_edits(files: Sequence[LinedFile], names: HostNames) -> Iterator[
     """Yield each edit once, for all the lines and hosts that it applies to."""
     alike: dict[tuple[EditSource, Hashable], list[LineEdit]] = {}
     for file in files:
-        if file.is_script:
-            continue
         path = names.mask(file.path)
-        for edit in _compare_siblings(file, names):
-            alike.setdefault((EditSource.SIBLINGS, (path, edit.old[0].text)), []).append(edit)
-        for removed, edit in _list_removals(file):
+        if file.is_script:
+            removals = _list_script_removals(file)
+        else:
+            removals = _list_removals(file)
+            for edit in _compare_siblings(file, names):
+                alike.setdefault((EditSource.SIBLINGS, (path, edit.old[0].text)), []).append(edit)
+        for removed, edit in removals:
             key = (path, edit.old[0].parents, edit.old[0].name, names.mask(removed))
             alike.setdefault((EditSource.DEFAULT, key), []).append(edit)
     for (source, _key), edits in alike.items():
@@ -56,9 +62,25 @@ def _list_removals(file: LinedFile) -> Iterator[tuple[str, LineEdit]]:
             old.insert(0, parent)  # YAML would read the emptied section as null
         yield line.text, LineEdit(file, old[0].index, old, ())
         for option in list_inner_settings(line):
-            written = r"[ \t]+".join(map(re.escape, option.split(" ")))
-            shortened = re.sub(rf"{written}(?:(?<= )|(?![\w-]))", "", line.raw, count=1)
-            yield option, LineEdit(file, line.index, [line], [line.rewritten(shortened)])
+            yield option, _remove_option(file, line, option)
+
+
+def _list_script_removals(file: LinedFile) -> Iterator[tuple[str, LineEdit]]:
+    """Yield the text of each command and of each long option, and the edit that removes it."""
+    for previous, line in pairwise(file.lines):
+        if not line.is_continued and not previous.text.endswith(("\\", "|", "&&")):
+            # An empty block would be a syntax error, so a command within one is replaced by one that does nothing.
+            stand_in = [line.rewritten(f"{line.raw[: line.indent]}:")] if line.indent else []
+            yield line.text, LineEdit(file, line.index, [line], stand_in)
+        for option in list_inner_settings(line):
+            if option.startswith(" --"):
+                yield option, _remove_option(file, line, option)
+
+
+def _remove_option(file: LinedFile, line: FileLine, option: str) -> LineEdit:
+    written = r"[ \t]+".join(map(re.escape, option.split(" ")))
+    shortened = re.sub(rf"{written}(?:(?<= )|(?![\w-]))", "", line.raw, count=1)
+    return LineEdit(file, line.index, [line], [line.rewritten(shortened)])
 
 
 def _compare_siblings(file: LinedFile, names: HostNames) -> Iterator[LineEdit]:
