@@ -55,10 +55,10 @@ class Vocabulary:
         return len({self._names.mask(line.text) for _file, line in self._uses[term]})
 
     def _find_similar(self, term: str) -> str | None:
-        """Return the most similar term that is no rarer. A bare command may also match the end of a path."""
+        """Return the most similar term that is no rarer. A bare command may also match a program's path."""
         scores: dict[str, tuple[float, bool, int]] = {}
         for other in self._uses:
-            compared = other if "/" in term else other.rpartition("/")[2]
+            compared = other if "/" in term else other.rpartition("bin/")[2]
             is_variant = compared.startswith(term) or term.startswith(compared)
             if is_variant or compared.count("/") != term.count("/"):
                 continue
