@@ -13,7 +13,7 @@ import re
 from pathlib import Path
 from typing import Final
 
-from outlast._internal.lab.hosts import landlock, socket_guard
+from outlast._internal.lab.hosts import landlock, outside_network, socket_guard
 
 _MARKER_FILE: Final = "block-outside-sockets"
 _THIS_PROCESS: Final = Path("/proc/self")
@@ -29,10 +29,12 @@ def require_blocking(host_folder: Path) -> None:
 def block(host_folder: Path) -> None:
     """Block the outside sockets for this thread and its descendants, or exit with the reason why that failed.
 
-    Call this after the worker's last mount. It does nothing on an unmarked host, as in an attached cluster.
+    In a container, also block the network outside the lab. Call this after the worker's last mount. It does nothing
+    on an unmarked host, as in an attached cluster.
     """
     if not (host_folder / _MARKER_FILE).exists():
         return
+    outside_network.block(host_folder)
     if landlock.can_restrict_sockets():
         landlock.restrict_sockets(allowed=_host_sockets())
         return

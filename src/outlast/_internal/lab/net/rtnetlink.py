@@ -1,4 +1,4 @@
-"""Configures the links, addresses and qdiscs of a network namespace through rtnetlink.
+"""Configures the links, addresses, routes and qdiscs of a network namespace through rtnetlink.
 
 Only the few requests that a lab needs are implemented. A full rtnetlink library would take 0.2 s and 16 MiB to
 import, in every lab.
@@ -34,6 +34,7 @@ LOOPBACK: Final = 1
 """The index of lo in every namespace."""
 
 _NEW_LINK, _DEL_LINK, _NEW_ADDRESS, _DEL_ADDRESS = 16, 17, 20, 21
+_NEW_ROUTE, _DEL_ROUTE = 24, 25
 _NEW_NEIGHBOUR: Final = 28
 _NEW_QUEUE, _DEL_QUEUE, _NEW_CLASS, _DEL_CLASS = 36, 37, 40, 41
 _LINK: Final = struct.Struct("=BxHiII")  # family, type, index, flags, mask of flags to change
@@ -41,6 +42,11 @@ _ADDRESS: Final = struct.Struct("=BBBBI")  # family, prefix length, flags, scope
 _TRAFFIC: Final = struct.Struct("=BxxxiIII")  # family, index, handle, parent, info
 _NEIGHBOUR: Final = struct.Struct("=BxxxiHBB")  # family, index, state, flags, type
 _NEIGHBOUR_ADDRESS, _NEIGHBOUR_MAC = 1, 2
+_ROUTE: Final = struct.Struct("=BBxxBxBB4x")  # family, prefix length, table, scope, type
+_ROUTE_DESTINATION: Final = 1
+_MAIN_TABLE: Final = 254
+_ANY_SCOPE: Final = 255
+_UNREACHABLE: Final = 7
 _PERMANENT: Final = 0x80
 _REPLACE: Final = 0x100  # NLM_F_REPLACE
 _UP: Final = 1
@@ -126,6 +132,21 @@ class RtNetlink(Netlink):
             attribute(_NEIGHBOUR_MAC, mac),
             flags=NLM_F_CREATE | _REPLACE,
         )
+
+    # routes
+
+    def make_unreachable(self, address: str) -> None:
+        """Add or replace a route that makes every connection to an IPv4 address fail at once."""
+        self._ask(
+            _NEW_ROUTE,
+            _ROUTE.pack(socket.AF_INET, 32, _MAIN_TABLE, 0, _UNREACHABLE),
+            attribute(_ROUTE_DESTINATION, socket.inet_aton(address)),
+            flags=NLM_F_CREATE | _REPLACE,
+        )
+
+    def remove_default_route(self) -> None:
+        """Remove the default IPv4 route. It fails with ESRCH if there is none."""
+        self._ask(_DEL_ROUTE, _ROUTE.pack(socket.AF_INET, 0, _MAIN_TABLE, _ANY_SCOPE, 0))
 
     # qdiscs and classes
 

@@ -12,7 +12,7 @@ import os
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from outlast._internal.lab.hosts import abilities, disks, throttle
+from outlast._internal.lab.hosts import abilities, disks, outside_network, throttle
 from outlast._internal.lab.hosts.agent import memory
 from outlast._internal.lab.hosts.agent.clocks import HostClock
 from outlast._internal.lab.hosts.agent.lab import AgentLab, remove_tree, saved_lab
@@ -142,6 +142,12 @@ class DockerLab(AgentLab[DockerHost]):
 
     async def preload(self, modules: Sequence[str]) -> None:
         """Do nothing: containers have no common parent process from which to inherit imported modules."""
+
+    async def add_host(self, name: str, address: str, *, power: bool = True) -> DockerHost:
+        """Create a host, and note its gateway, which the host gives up before it runs a user's program."""
+        host = await super().add_host(name, address, power=power)
+        outside_network.note_gateway(host.folder, network.gateway(self.subnet))
+        return host
 
     async def remove_host(self, name: str) -> None:
         """Power a host off, release its published ports, and delete its container and files."""

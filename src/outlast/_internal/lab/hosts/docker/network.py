@@ -17,6 +17,11 @@ from outlast._internal.lab.hosts.docker.container import FOLDER_LABEL, labels
 from outlast._internal.lab.hosts.docker.daemon import MissingError, ask
 
 
+def gateway(subnet: IPv4Network) -> str:
+    """Return this machine's address in a lab's network."""
+    return str(subnet[1])
+
+
 async def join(lab_folder: Path, name: str, subnet: IPv4Network) -> str:
     """Create the network unless another lab has already created it, and return its highest free address.
 
@@ -26,7 +31,7 @@ async def join(lab_folder: Path, name: str, subnet: IPv4Network) -> str:
     def make(daemon: Any) -> None:
         from docker.types import IPAMConfig, IPAMPool
 
-        ipam = IPAMConfig(pool_configs=[IPAMPool(subnet=str(subnet), gateway=str(subnet[1]))])
+        ipam = IPAMConfig(pool_configs=[IPAMPool(subnet=str(subnet), gateway=gateway(subnet))])
         daemon.create_network(
             name, driver="bridge", ipam=ipam, check_duplicate=True, labels=labels(lab_folder)
         )
