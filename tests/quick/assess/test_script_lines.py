@@ -10,7 +10,12 @@ from outlast._internal.assess.evidence import explain
 from outlast._internal.assess.outcome import Occurrence, RunOutcome
 from outlast._internal.results.history.scripts import SCRIPTS, TracedCall, TracedStep, stored_calls
 from outlast._internal.results.report.run_report import FaultReport
-from outlast._internal.results.report.scripts import ScriptSymptom, call_lines, explaining_lines
+from outlast._internal.results.report.scripts import (
+    ScriptSymptom,
+    call_lines,
+    explaining_lines,
+    list_scripts_since_fault,
+)
 
 FAULTS = [FaultReport("host_power_off", ("db1",), {}, 2.0, 2.0, 60.0, True, "", (), 2.0, 60.0)]
 RELOAD = TracedStep(6, "sudo systemctl reload pgbouncer", 10.0, exit_code=5, is_fatal=True)
@@ -64,3 +69,15 @@ def test_a_line_that_also_fails_in_a_passing_run_is_not_the_cause() -> None:
         "hook.sh"
         not in explain(occurrence, [RunOutcome(seed=1, failed_script_lines=("/etc/hook.sh:6",))]).cause
     )
+
+
+def test_without_a_cause_the_scripts_that_the_fault_set_off_are_named() -> None:
+    hook = TracedCall("db2", "/etc/hook.sh", (), 10.0, 10.0, 0)
+    calls = [
+        hook,
+        replace(hook, path="/etc/check.sh", is_probe=True),
+        replace(hook, path="/etc/archive.sh", arguments=("pg_wal/00000002.history",)),
+        replace(hook, path="/etc/each-second.sh", at_s=1.0),
+    ]
+    occurrence = Occurrence("", called_scripts=list_scripts_since_fault(calls, FAULTS))
+    assert explain(occurrence, []).cause.endswith("cause. Check /etc/hook.sh, which ran after the fault.")

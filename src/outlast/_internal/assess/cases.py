@@ -436,7 +436,7 @@ class Confirmed:
         return ""
 
     def _list_vanished_duties(self, outcome: RunOutcome) -> set[str]:
-        """Return the failed duties that a run without any failure has not proved. To remove a duty is no cure."""
+        """Return the failed duties that a run without any failure has not proved. Removing a duty cures nothing."""
         if outcome.gap or outcome.has_failed_duty or outcome.detour != self.worst.detour:
             return set()
         failed = {duty.duty for duty in self.worst.duties if duty.state == "failed"}

@@ -91,10 +91,10 @@ def test_the_only_suspect_restores_the_sound_files(plant, cluster, mistake):
         ("repmgr", (SERVER, "ANY 1", "ANY 2"), "durability or fencing"),
         ("repmgr", ("db[13]/**/postgresql.conf", "port =", "fsync = off\nport ="), "durability or fencing"),
         ("repmgr", ("db2/**/promote.sh", "set -e", "set -e\nssh db1 pg_ctl stop"), "durability or fencing"),
-        ("patroni", (PATRONI, "  callbacks:", "  pre_promote: /bin/false\n  callbacks:"), "no cure"),
-        ("repmgr", ("db[13]/**/postgresql.conf", "archive_mode = on", "archive_mode = off"), "no cure"),
-        ("patroni", ("db[13]/**/haproxy.cfg", "    option httpchk GET /primary\n", ""), "no cure"),
-        ("patroni", (HAPROXY, ":5000", ":5000\n    bind *:5005"), "no cure"),
+        ("patroni", (PATRONI, "  callbacks:", "  pre_promote: /bin/false\n  callbacks:"), "only hide"),
+        ("repmgr", ("db[13]/**/postgresql.conf", "archive_mode = on", "archive_mode = off"), "only hide"),
+        ("patroni", ("db[13]/**/haproxy.cfg", "    option httpchk GET /primary\n", ""), "only hide"),
+        ("patroni", (HAPROXY, ":5000", ":5000\n    bind *:5005"), "only hide"),
     ],
 )
 def test_a_harmful_edit_is_never_tried_but_its_line_is_named(plant, cluster, difference, reason):

@@ -7,9 +7,10 @@ from pathlib import Path
 
 from outlast._internal.assess.cases import Confirmed
 from outlast._internal.assess.evidence import explain
-from outlast._internal.assess.outcome import DATA_KINDS, RunOutcome
+from outlast._internal.assess.outcome import DATA_KINDS, Occurrence, RunOutcome
 from outlast._internal.assess.settling import HOST_DIFFERS
 from outlast._internal.lab.interfaces.assessment import Clues
+from outlast._internal.results.checkers.causes.stuck_hop import STUCK_HOP
 from outlast._internal.results.history.assessment import FindingKind
 
 
@@ -17,37 +18,51 @@ def gather_clues(finding: Confirmed, passing: Sequence[RunOutcome]) -> Clues:
     """Return the clues of the first run that showed a finding, so that a repeat does not change the search."""
     run = finding.case.first.showing(finding.kind)[0]
     occurrence = explain(run.found[finding.kind], passing)
-    experiment = finding.case.experiment
-    hosts = [occurrence.stuck_host]
-    for duty in run.duties:
-        if duty.state == "failed":
-            hosts += [duty.host, *duty.label.split()]
     # The other findings of the same run are usually symptoms of the same mistake.
     related = [explain(other, passing) for kind, other in run.found.items() if kind is not finding.kind]
     log_lines = list(occurrence.log_lines)
     script_lines = list(occurrence.script_lines)
     for other in related:
-        hosts.append(other.stuck_host)
         log_lines[1:1] = other.log_lines[:1]
         script_lines += other.script_lines
-    hosts += [experiment.failure.host, *(line.host for line in occurrence.log_lines[:1])]
-    members = {member.name for member in experiment.spec.members()}
-    warned = set()
-    for item in finding.case.review:
-        if item.line and item.severity != "note" and not item.is_trade_off and item.rule != HOST_DIFFERS:
-            warned.add((str(Path(item.file).absolute()), item.line))
     is_about_data = finding.kind in DATA_KINDS
     is_broken = finding.symptom.is_stuck or finding.kind in (FindingKind.NO_REJOIN, FindingKind.FEATURE_LOST)
+    is_explained = bool(occurrence.script_lines or (occurrence.rules and not is_broken))
     return Clues(
-        hosts=tuple(host for host in dict.fromkeys(hosts) if host in members),
+        hosts=_list_hosts(finding, run, occurrence, related),
         program=occurrence.stuck_program,
         observed=occurrence.summary,
         log_lines=tuple(dict.fromkeys(log_lines)),
         script_lines=tuple(dict.fromkeys(script_lines)),
         called_scripts=occurrence.called_scripts,
-        warned_lines=frozenset(warned) if run.has_failed_duty else frozenset(),
-        is_unexplained=not is_about_data
-        and not occurrence.script_lines
-        and (is_broken or not occurrence.rules),
-        has_waited=not is_about_data and "stuck-hop" not in occurrence.rules,
+        warned_lines=_find_warned_lines(finding, run),
+        is_unexplained=not is_about_data and not is_explained,
+        has_waited=not is_about_data and STUCK_HOP not in occurrence.rules,
     )
+
+
+def _list_hosts(
+    finding: Confirmed, run: RunOutcome, occurrence: Occurrence, related: Sequence[Occurrence]
+) -> tuple[str, ...]:
+    """Return the hosts that took part in a failure, the likeliest first."""
+    experiment = finding.case.experiment
+    hosts = [occurrence.stuck_host]
+    for duty in run.duties:
+        if duty.state == "failed":
+            hosts += [duty.host, *duty.label.split()]
+    hosts += [other.stuck_host for other in related]
+    hosts.append(experiment.failure.host)
+    if occurrence.log_lines:
+        hosts.append(occurrence.log_lines[0].host)
+    members = {member.name for member in experiment.spec.members()}
+    return tuple(host for host in dict.fromkeys(hosts) if host in members)
+
+
+def _find_warned_lines(finding: Confirmed, run: RunOutcome) -> frozenset[tuple[str, int]]:
+    if not run.has_failed_duty:
+        return frozenset()
+    warned = set()
+    for item in finding.case.review:
+        if item.line and item.severity != "note" and not item.is_trade_off and item.rule != HOST_DIFFERS:
+            warned.add((str(Path(item.file).absolute()), item.line))
+    return frozenset(warned)

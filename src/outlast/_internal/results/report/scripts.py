@@ -80,9 +80,13 @@ def explaining_lines(
 
 
 def list_scripts_since_fault(calls: Sequence[TracedCall], faults: Sequence[FaultReport]) -> tuple[str, ...]:
-    """Return the paths of the scripts that were first called after a fault. Those that always run are left out."""
+    """Return the paths of the scripts that a fault set off. Those that run anyway, as archivers do, are left out."""
     fault_s = min(map(_start_s, faults), default=0.0)
-    routine = {call.path for call in calls if call.is_probe or 0 <= call.at_s < fault_s}
+    routine = set()
+    for call in calls:
+        is_archiver = any(argument.startswith("pg_wal/") for argument in call.arguments)
+        if call.is_probe or is_archiver or 0 <= call.at_s < fault_s:
+            routine.add(call.path)
     paths = [call.path for call in calls if call.last_s >= fault_s and call.path not in routine]
     return tuple(dict.fromkeys(paths))
 

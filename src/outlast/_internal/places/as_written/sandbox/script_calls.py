@@ -6,7 +6,7 @@ import contextlib
 import json
 import re
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Iterator, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -110,37 +110,45 @@ class _ScriptReader:
         arguments = self._safe_arguments(call.arguments)
         hidden = [argument for argument in call.arguments if argument not in arguments]
         exit_code = self._exit_code(call)
-        fatal = self._fatal_step(call) if exit_code else None
-        steps = []
-        for failure in call.failures:
-            if failure is fatal or self._is_error(failure):
-                step = replace(
-                    self._step(failure, zero_s),
-                    exit_code=failure.status,
-                    error_output=self._error_output(failure, hidden),
-                    is_handled=self._is_handled(self._statements[failure.offset]),
-                    is_fatal=failure is fatal,
-                )
-                steps.append(step)
-        programs = {unit: program for program, unit in self._host.units.items()}
-        for stop in call.stops:
-            program = programs.get(stop.stopped_unit, "")
-            steps.append(
-                replace(self._step(stop, zero_s), stopped_unit=stop.stopped_unit, stopped_program=program)
-            )
-        if call.slowest and self._is_slow(call.slowest):
-            is_unfinished = exit_code is None and call.slowest == call.last
-            slow = replace(self._step(call.slowest, zero_s), is_unfinished=is_unfinished)
-            if not any(step.exit_code and step.line == slow.line for step in steps):
-                steps.append(slow)
-        elif exit_code is None and (loop := self._endless_loop(call)):
-            steps.append(replace(self._step(loop, zero_s), is_unfinished=True))
+        steps = [*self._failed_steps(call, hidden, zero_s), *self._stopping_steps(call, zero_s)]
+        if delay := self._delaying_step(call, zero_s):
+            is_listed = any(step.exit_code and step.line == delay.line for step in steps)
+            if not is_listed or delay.is_unfinished:
+                steps.append(delay)
         steps.sort(key=lambda step: (step.at_s, step.line))
         at_s = round(call.began_s - zero_s, 1)
         script = self._script
         return TracedCall(
             self._host.name, script.path, arguments, at_s, at_s, exit_code, tuple(steps), script.is_probe
         )
+
+    def _failed_steps(self, call: WatchedCall, hidden: Sequence[str], zero_s: float) -> Iterator[TracedStep]:
+        fatal = self._fatal_step(call) if self._exit_code(call) else None
+        for failure in call.failures:
+            if failure is fatal or self._is_error(failure):
+                yield replace(
+                    self._step(failure, zero_s),
+                    exit_code=failure.status,
+                    error_output=self._error_output(failure, hidden),
+                    is_handled=self._is_handled(self._statements[failure.offset]),
+                    is_fatal=failure is fatal,
+                )
+
+    def _stopping_steps(self, call: WatchedCall, zero_s: float) -> Iterator[TracedStep]:
+        programs = {unit: program for program, unit in self._host.units.items()}
+        for stop in call.stops:
+            program = programs.get(stop.stopped_unit, "")
+            yield replace(self._step(stop, zero_s), stopped_unit=stop.stopped_unit, stopped_program=program)
+
+    def _delaying_step(self, call: WatchedCall, zero_s: float) -> TracedStep | None:
+        """Return the command that was slow, or else the loop that never ended."""
+        is_running = self._exit_code(call) is None
+        if call.slowest and self._is_slow(call.slowest):
+            is_unfinished = is_running and call.slowest == call.last
+            return replace(self._step(call.slowest, zero_s), is_unfinished=is_unfinished)
+        if is_running and (loop := self._endless_loop(call)):
+            return replace(self._step(loop, zero_s), is_unfinished=True)
+        return None
 
     def _endless_loop(self, call: WatchedCall) -> WatchedStep | None:
         """Return the loop in which an unfinished call has spent its time, although each of its commands is quick."""

@@ -97,7 +97,7 @@ def _refuse_edit(edit: LineEdit, candidate: CandidateEdit) -> str | None:
         if _weakens(path, old, new):
             return "a change could weaken durability or fencing"
         if _removes_feature(path, old, new, candidate.source):
-            return "removing it would be no cure"
+            return "removing it would only hide the problem"
     return None
 
 

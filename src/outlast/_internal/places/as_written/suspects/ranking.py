@@ -139,8 +139,7 @@ class EvidenceScale:
 
     def _weigh_mentions(self, edit: LineEdit) -> float:
         if edit.has_secret:
-            texts = [self._clues.observed, *(line.text for line in self._clues.log_lines[:_BEST_LINES])]
-            return _QUOTED if edit.new and any(map(_REFUSED_PASSWORD.search, texts)) else 0
+            return self._weigh_refused_password(edit)
         names = [path.rpartition("/")[2] for path in changed_settings(edit)]
         changed = self._names.mask(" ".join([*names[-1:], *changed_words(edit)]))
         literals = self._keep_rare(_find_literals(changed))
@@ -156,6 +155,13 @@ class EvidenceScale:
                 weight = min(len(words & _find_words(message)), _QUOTED - 1)
             weights.append(weight * trust * _RANK_DECAY**rank)
         return max(weights)
+
+    def _weigh_refused_password(self, edit: LineEdit) -> float:
+        """No log quotes a secret, so any refused password points at a secret in which the peers differ."""
+        texts = [line.text for line in self._clues.log_lines[:_BEST_LINES]]
+        if edit.new and any(map(_REFUSED_PASSWORD.search, [self._clues.observed, *texts])):
+            return _QUOTED
+        return 0
 
     def _keep_rare(self, terms: set[str]) -> set[str]:
         return {term for term in terms if self._frequency[term] <= _COMMON_LINES}
