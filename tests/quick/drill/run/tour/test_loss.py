@@ -1,5 +1,6 @@
 """The cluster works without some of its hosts."""
 
+import asyncio
 from unittest.mock import patch
 
 import pytest
@@ -12,6 +13,7 @@ from toured_cluster import (
 from outlast._internal.base.config.tour import WriteCarrier
 from outlast._internal.base.errors import HostError
 from outlast._internal.drill.run.tour import faults
+from outlast._internal.drill.run.unaided import ClientRecovery
 
 pytestmark = pytest.mark.usefixtures("virtual_clock")
 PAIR = WriteCarrier(program="haproxy", hosts=("db2", "db3"))
@@ -94,3 +96,15 @@ async def test_a_fault_with_the_worst_timing_waits_for_that_moment():
     assert wait.await_args.args[0] is cluster
     assert all(wait.await_args.args)
     assert wait.await_args.kwargs == {"is_first": True}
+
+
+@pytest.mark.parametrize("kind", ["fault", "loss"])
+async def test_a_fault_is_not_healed_before_the_clients_service_is_steady(kind, monkeypatch):
+    async def become_steady(_clients, _faults):
+        await asyncio.sleep(20)
+        return True
+
+    monkeypatch.setattr(ClientRecovery, "wait_until_steady", become_steady)
+    cluster = TouredCluster()
+    await run_step(cluster, kind, on="db3")
+    assert round(cluster.times_s["undo off db3"]) == 26
