@@ -108,3 +108,10 @@ async def test_a_fault_is_not_healed_before_the_clients_service_is_steady(kind, 
     cluster = TouredCluster()
     await run_step(cluster, kind, on="db3")
     assert round(cluster.times_s["undo off db3"]) == 26
+
+
+async def test_without_switchovers_a_step_gets_its_primary_by_a_power_off():
+    cluster = TouredCluster()
+    step = await run_step(cluster, "loss", on="etcd1", primary="db2", move="loss", steering="lag")
+    assert [event for event in cluster.events if event.startswith("off")] == ["off db1", "off etcd1"]
+    assert (step.failed, cluster.leader) == ({}, "db2")
