@@ -50,6 +50,12 @@ def test_other_numbers_hosts_and_addresses_do_not_make_a_line_new():
     assert not summary_of(before, logged(20, "S-0x7bc: ant at 10.0.0.17:6432 failed at 1/FF", "bee")).lines
 
 
+def test_a_line_in_json_is_quoted_by_its_messages():
+    text = '{"level":"fatal","ts":"12:00","msg":"discovery failed","error":"no \\"db2\\"","stacktrace":"go.e'
+    (line,) = summary_of(logged(12, text)).lines
+    assert line.text == 'fatal: discovery failed: no \\"db2\\"'
+
+
 def test_the_first_error_of_the_stuck_program_comes_first():
     summary = summary_of(
         logged(11, "ERROR: elsewhere", "bee"),

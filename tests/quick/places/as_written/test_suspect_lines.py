@@ -243,6 +243,13 @@ def test_the_settings_of_other_programs_are_guessed_at_last(plant):
     assert not any(entry.is_named for entry in found)
 
 
+def test_only_its_own_settings_are_guessed_at_if_a_unit_has_given_up():
+    last_words = (QuotedLogLine("db2", "etcd", 20, "discovery failed", severity=Severity.FATAL),)
+    clues = Clues(hosts=("db2",), program="etcd", log_lines=last_words, is_unexplained=True)
+    found = FileSuspects(read_stack([str(CLUSTERS / "patroni")])).list_hypotheses(clues)
+    assert {entry.batch for entry in found} == {"etcd"}
+
+
 def test_an_edit_joins_a_known_remedy_in_the_same_file(plant):
     directory = plant("patroni", (PATRONI, PARAMETER, f"    work_mem: 16MB\n{PARAMETER}"))
     (only,) = hypotheses(directory)

@@ -34,7 +34,7 @@ from outlast._internal.places.as_written.suspects.ranking import (
     list_errors,
 )
 from outlast._internal.places.as_written.suspects.shared_lines import list_shared_edits
-from outlast._internal.results.history.diagnosis import SuspectLine
+from outlast._internal.results.history.diagnosis import Severity, SuspectLine
 
 _WITHOUT_USEFUL_DEFAULT: Final = re.compile(
     r"(host|hostssl|local|addr|address|addresses|url|port|dir|directory|directories|file|name|user|conninfo|monitor|cluster"
@@ -165,10 +165,16 @@ def _is_worth_a_guess(candidate: CandidateEdit, scale: EvidenceScale, clues: Clu
         return False
     if edit.file.is_script:
         return edit.file.path in clues.called_scripts and not edit.is_removal
-    if not scale.is_of_stuck_program(edit.file) and (_is_timer(edit) or not edit.file.programs):
+    if not scale.is_of_stuck_program(edit.file) and not _may_be_behind_stuck_program(edit, clues):
         return False
     removed = {path: old for path, (old, new) in changed_settings(edit).items() if old and new is None}
     return all(_may_help_to_remove(path, value) for path, value in removed.items())
+
+
+def _may_be_behind_stuck_program(edit: LineEdit, clues: Clues) -> bool:
+    """A unit that has given up has its own problem, and another program's timer does not keep it waiting."""
+    has_given_up = any(line.severity is Severity.FATAL for line in clues.log_lines)
+    return bool(edit.file.programs) and not has_given_up and not _is_timer(edit)
 
 
 def _may_help_to_remove(path: str, value: str) -> bool:

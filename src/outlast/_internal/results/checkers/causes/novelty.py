@@ -42,9 +42,10 @@ _LOST_PEER: Final = re.compile(
 _ROUTINE: Final = re.compile(
     r"read-only transaction|database system is|administrator command|STATEMENT:|\.s\.PGSQL|^File \"|^raise "
     r"|\.history|cannot stat .*[0-9A-F]{24}|MaxRetryError|failed in logger|usermap|Loop time exceeded|request stats"
-    r"|shadow information|exited with code 143"
+    r"|shadow information|exited with code 143|^ERROR:\s*$"
 )
 """Matches what sound hosts also log around a failover. A single drill has no passing run to learn that from."""
+_JSON_MESSAGE: Final = re.compile(r'"(?:level|msg|error)":"((?:[^"\\]|\\.)*)')
 _UNIT_STATE: Final = re.compile(r"(?P<unit>\S+)\.service is (?P<state>active|inactive|failed)")
 
 
@@ -94,8 +95,16 @@ def summarise_logs(
     new = sorted(_select_new(after, _measure_templates(before)), key=_rank)
     best = []
     for line in limit_each_log(new, _LINES_PER_LOG):
-        best.append(replace(line, text=" ".join(redact(line.text).split())))
+        best.append(replace(line, text=_to_readable(redact(line.text))))
     return LogSummary(_measure_templates([*before, *after]), tuple(best))
+
+
+def _to_readable(text: str) -> str:
+    """Return a line with single spaces. Of a line in JSON, as etcd writes them, keep the level and the messages."""
+    messages = _JSON_MESSAGE.findall(text) if text.startswith("{") else []
+    if len(messages) > 1:
+        text = ": ".join(messages)
+    return " ".join(text.split())
 
 
 def _select_new(lines: Sequence[QuotedLogLine], known: Mapping[str, float]) -> Iterator[QuotedLogLine]:
