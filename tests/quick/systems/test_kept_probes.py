@@ -4,7 +4,14 @@ import asyncio
 
 import pytest
 
-from outlast._internal.lab.interfaces.kept_probes import keeping_probes, probe
+from outlast._internal.base.polling import SAVES_CPU
+from outlast._internal.lab.interfaces.kept_probes import (
+    keeping_probes,
+    keeping_probes_of_run,
+    probe,
+    renew_probes_of_run,
+    without_probes_of_run,
+)
 
 
 class Server:
@@ -53,3 +60,25 @@ async def test_concurrent_and_late_probes_leave_nothing_open():
     await late
     await server.probe()
     assert (server.logins, server.open) == (4, set())
+
+
+@pytest.mark.parametrize(("is_assessment", "logins"), [(True, [1, 3, 4, 5]), (False, [2, 4, 6, 8])])
+async def test_a_run_keeps_no_connection_across_its_faults_or_a_renewal(is_assessment, logins):
+    server, counts = Server(), []
+
+    async def probe_twice():
+        await server.probe()
+        await server.probe()
+        counts.append(server.logins)
+
+    token = SAVES_CPU.set(is_assessment)
+    async with keeping_probes_of_run():
+        SAVES_CPU.reset(token)
+        await probe_twice()
+        async with without_probes_of_run():
+            assert not server.open
+            await probe_twice()
+        await probe_twice()
+        await renew_probes_of_run()
+        await probe_twice()
+    assert (counts, server.open) == (logins, set())

@@ -31,7 +31,11 @@ from outlast._internal.base.errors import (
 from outlast._internal.drill.run.conclude import More, RunRecord, RunResult
 from outlast._internal.drill.run.own_logs import store_own_logs
 from outlast._internal.lab.interfaces.base import Progress
-from outlast._internal.lab.interfaces.kept_probes import keeping_probes
+from outlast._internal.lab.interfaces.kept_probes import (
+    keeping_probes,
+    keeping_probes_of_run,
+    without_probes_of_run,
+)
 from outlast._internal.lab.interfaces.supervisor import TICK_S, OwnFailureError, RunSupervisor
 from outlast._internal.results.checkers.base import Finding, Verdict
 from outlast._internal.results.history.history import FaultRecord
@@ -158,7 +162,8 @@ async def run_loop(subject: Subject, driver: RunDriver, say: Progress) -> RunRes
         async with keeping_probes():
             record = replace(record, start_ns=await driver.start_load())
         subject.load_began(record.start_ns, driver.records)
-        await driver.drive()
+        async with without_probes_of_run():
+            await driver.drive()
 
     async def store(error: Exception) -> Finding | None:
         with contextlib.suppress(HistoryError):  # do not hide the error that ended the run
@@ -169,7 +174,7 @@ async def run_loop(subject: Subject, driver: RunDriver, say: Progress) -> RunRes
         return None
 
     try:
-        async with subject.held():
+        async with subject.held(), keeping_probes_of_run():
             async with supervisor.running(), subject.watched(), driver.watching():
                 try:
                     await supervisor.guard(subject.within_limits(load_and_drive()))

@@ -17,7 +17,7 @@ from outlast._internal.base.errors import StalledError
 from outlast._internal.base.polling import poll_interval_s
 from outlast._internal.lab.interfaces.base import Cluster, ClusterView
 from outlast._internal.lab.interfaces.hooks import SeesExitedHosts
-from outlast._internal.lab.interfaces.kept_probes import keeping_probes
+from outlast._internal.lab.interfaces.kept_probes import keeping_probes, renew_probes_of_run
 from outlast._internal.lab.interfaces.probes import ConfirmsHealth, leadership_trouble
 from outlast._internal.lab.interfaces.wait import wait_for
 
@@ -51,7 +51,9 @@ async def wait_until_healthy(cluster: Cluster, timeout_s: float, without: Collec
 
     async def unmet() -> str:
         nonlocal held
-        # The probes of one health check share their connections, but the next check opens new ones.
+        # The probes of one health check share their connections, but the check that confirms it opens new ones.
+        if held:
+            await renew_probes_of_run()
         async with keeping_probes():
             view = await cluster.view()
             if without and view.missing:

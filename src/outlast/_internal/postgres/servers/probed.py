@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from abc import ABC, abstractmethod
-from collections.abc import Awaitable, Callable, Collection
+from collections.abc import Awaitable, Callable, Collection, Hashable
 from functools import partial
 from typing import Any, Final, TypeVar, cast
 
@@ -116,7 +116,16 @@ class ProbedServers(ABC):
                 connection.prepare_threshold = 1
             return connection
 
-        return await probe((id(self), node), connect, ask, psycopg.Error)
+        return await probe(self._probe_key(node), connect, ask, psycopg.Error)
+
+    async def ask_node(self, node: str, ask: Callable[[Connection], Awaitable[T]], timeout_s: float) -> T:
+        """Like ``probe_node``, but with a timeout of its own if a new connection is needed."""
+        connect = partial(self.connect, node, timeout_s=timeout_s)
+        return await probe(self._probe_key(node), connect, ask, psycopg.Error)
+
+    def _probe_key(self, node: str) -> Hashable:
+        """Return what identifies a node among the connections that probes keep."""
+        return id(self), node
 
     async def write_obstacle(self, node: str) -> str:
         """Return why a client's commit on a node would not succeed now, or ""."""

@@ -6,9 +6,10 @@ import asyncio
 import contextlib
 import errno
 import os
-from collections.abc import Collection, Coroutine, Iterable, Mapping, Sequence
+from collections.abc import Collection, Coroutine, Hashable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -21,6 +22,7 @@ from outlast._internal.base.config.drill import DrillSpec
 from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import ClusterError, StalledError
 from outlast._internal.base.lab_differences import FAILING_ARCHIVER, LAB_GAP, LabDifference
+from outlast._internal.base.polling import SAVES_CPU
 from outlast._internal.base.secrets import hide
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.drill.faults.base import Fault
@@ -98,6 +100,17 @@ class StackCluster(HostControl, FeaturedServers):
         self.host_addresses: Mapping[str, str] = self.facts["names"]
         self._ways: dict[tuple[str, int], tuple[str, int]] = {}
         self._recordings: Path | None = None
+
+    def _probe_key(self, node: str) -> Hashable:
+        """Return a key that stays the same when a run attaches to its lab again."""
+        return self.lab.folder, node
+
+    async def _probed_value(self, node: str, query: str) -> str:
+        """Return a query's only value as text, or "" if the node does not answer. A kept connection is reused."""
+        with contextlib.suppress(psycopg.Error, OSError):
+            fetch = partial(views.fetch_within, query=query, timeout_s=PROBE_S)
+            return str((await self.ask_node(node, fetch, PROBE_S))[0][0])
+        return ""
 
     async def _client_commit(self, connection: views.Connection) -> str:
         """Return the ``synchronous_commit`` that is set for the clients' role or database, or "".
@@ -382,7 +395,12 @@ class StackCluster(HostControl, FeaturedServers):
         facts = self.facts["hosts"]
         names = {f"{node.address}/{facts[node.name]['port']}": node.name for node in self.spec.nodes}
         is_pooled = any(host["units"].keys() & {"pgbouncer", "pgpool"} for host in facts.values())
-        return replace(config, nodes=names, prepared=config.prepared and not is_pooled)
+        return replace(
+            config,
+            nodes=names,
+            prepared=config.prepared and not is_pooled,
+            keeps_standby_sessions=SAVES_CPU.get(),
+        )
 
     def pinned_dsn(self, node: str) -> str:
         """Return the connection string of a client that stays on one server."""
@@ -405,7 +423,7 @@ class StackCluster(HostControl, FeaturedServers):
         """
         self._recordings = recordings
         try:
-            await asyncio.gather(*(self.started_at(node.name) for node in self.spec.nodes))
+            await asyncio.gather(*(self._note_server(node.name, recordings) for node in self.spec.nodes))
             found = await server_review_notes(self, self.spec, self.facts.get("ignore", ()))
             self.run_notes = {**self.run_notes, **found}
             await work
@@ -413,6 +431,10 @@ class StackCluster(HostControl, FeaturedServers):
             self._recordings = None
         self._note_unsupported()
         await self.note_failing_archivers()
+
+    async def _note_server(self, node: str, recordings: Path) -> None:
+        if started := await self._probed_value(node, f"SELECT {SERVER_START}"):
+            note_servers(recordings, {started: node})
 
     async def note_failing_archivers(self) -> list[LabDifference]:
         """Record a ``LabDifference`` for each node whose archive_command keeps failing, and return these differences.
@@ -424,9 +446,7 @@ class StackCluster(HostControl, FeaturedServers):
         async def state_of(node: str) -> str:
             if self.shares_of(node).was_cut:
                 return ""  # a partition cut the host off from the archive, so failures are expected
-            with contextlib.suppress(psycopg.Error, OSError):
-                return str((await self.query_node(node, archiver.STATE))[0][0])
-            return ""
+            return await self._probed_value(node, archiver.STATE)
 
         names, secrets = [node.name for node in self.spec.nodes], known_secrets(self)
         states = await asyncio.gather(*map(state_of, names))

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Collection
+from functools import partial
 from typing import Final
 
 import psycopg
@@ -74,11 +75,7 @@ async def server_review_notes(
 async def _observe(servers: ProbedServers, node: str, database: str) -> ObservedHost:
     host, timeout_s = ObservedHost(node), scaled(TIMEOUT_S)
     try:
-        connection = await servers.connect(node, timeout_s=timeout_s)
-        try:
-            host.server = await _server(connection, timeout_s)
-        finally:
-            await connection.close()
+        host.server = await servers.ask_node(node, partial(_server, timeout_s=timeout_s), timeout_s)
         if host.is_primary:
             host.unlogged_table = await _unlogged_table(servers, node, database, timeout_s)
     except (psycopg.Error, HostError, OSError):
