@@ -18,8 +18,8 @@ from outlast._internal.places.as_written.software.patroni_fetch import patroni_f
 INSTALLING: Final = "/run/outlast/installing"
 """A marker file that exists on a lab host until the cluster has started for the first time.
 
-While it exists, the helper process through which Patroni starts PostgreSQL skips unneeded imports. Afterwards the
-helper runs unchanged, because its start-up time is part of the measured downtime.
+While it exists, the helper process through which Patroni starts PostgreSQL is a fork instead of a new interpreter.
+Afterwards the helper runs unchanged, because its start-up time is part of the measured downtime.
 """
 RAFT_VOTER: Final = "/run/outlast/raft-voter"
 """A marker file that stops a node's Patroni from bootstrapping the cluster. The node still votes in Patroni's Raft.
@@ -48,6 +48,28 @@ def initdb_or_copy(server, *options):
         os.rename(copy + ".new", copy)
     return True
 """
+_FORKING_HELPER: Final = f"""\
+def fork_or_spawn(helper):
+    if not os.path.exists("{INSTALLING}"):
+        return spawn(helper)
+    import signal
+    from multiprocessing import popen_fork, popen_spawn_posix, resource_tracker
+    resource_tracker.ensure_running()  # as a spawn does, or a later start of PostgreSQL would have to pay for it
+    run, own = helper.run, [str(argument.fileno()) for argument in helper._args if hasattr(argument, "fileno")]
+    def run_alone():
+        try:
+            gc.disable()
+            for number in (signal.SIGTERM, signal.SIGCHLD):
+                signal.signal(number, signal.SIG_DFL)
+            for name in os.listdir("/proc/self/fd"):  # the helper must see Patroni close its end of their socket
+                if name not in own and int(name) > 2 and "socket:" in os.path.realpath("/proc/self/fd/" + name):
+                    os.close(int(name))
+            run()
+        finally:
+            os._exit(0)  # without flushing the streams, whose locks another thread may have held at the fork
+    helper.run = run_alone
+    return popen_fork.Popen(helper)
+"""
 _IMPORTING: Final = """\
 def import_parameters():
     import yaml
@@ -66,24 +88,24 @@ gc.enable()
 ctl()
 """
 _PATRONI: Final = f"""\
-import gc, importlib.util, os, patroni
+import gc, os, patroni
 {_COPYING_INITDB}
+{_FORKING_HELPER}
 {_IMPORTING}
 if os.path.exists("{INSTALLING}"):
     gc.disable()  # an eighth of the time for the imports
-if __name__ != "__main__" and os.path.exists("{INSTALLING}"):
-    sys.modules["patroni.postgresql"] = importlib.util.module_from_spec(importlib.util.find_spec("patroni.postgresql"))
-else:
-    if "NOTIFY_SOCKET" in os.environ:  # stands in for python3-systemd, of which PyPI has no build
-        import socket, types
-        def notify(message, address=os.environ["NOTIFY_SOCKET"]):
-            with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
-                manager.sendto(message.encode(), address)
-        sys.modules["systemd"] = types.SimpleNamespace(daemon=types.SimpleNamespace(notify=notify))
-    import_parameters()
+if "NOTIFY_SOCKET" in os.environ:  # stands in for python3-systemd, of which PyPI has no build
+    import socket, types
+    def notify(message, address=os.environ["NOTIFY_SOCKET"]):
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+            manager.sendto(message.encode(), address)
+    sys.modules["systemd"] = types.SimpleNamespace(daemon=types.SimpleNamespace(notify=notify))
+import_parameters()
 if __name__ != "__main__":
     gc.freeze()  # skips the collection at the helper's exit
 else:
+    from multiprocessing.context import SpawnProcess
+    spawn, SpawnProcess._Popen = SpawnProcess._Popen, staticmethod(fork_or_spawn)
     from patroni.watchdog import linux
     linux.LinuxWatchdogDevice = linux.TestingWatchdogDevice  # the device is a pipe
     if os.path.isdir("{INITDB_COPIES}") and hasattr(patroni.postgresql.Postgresql, "initdb"):
