@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from outlast._internal.base.clock import now_ns
+from outlast._internal.base.polling import SAVES_CPU
 from outlast._internal.drill.run.live_feed import LiveFeed
 from outlast._internal.results.history.history import FaultRecord
 from outlast._internal.results.history.live import FILE, POINTER, Live, read_live
@@ -89,3 +90,18 @@ def test_an_invalid_live_file_is_ignored(text: str, tmp_path: Path) -> None:
     assert read_live(tmp_path / "none") is None
     (tmp_path / POINTER).write_text("/nonexistent\n")
     assert read_live(tmp_path) is None
+
+
+def test_an_assessment_publishes_faults_between_two_counts(tmp_path: Path) -> None:
+    made, faults = feed(tmp_path), []
+    token = SAVES_CPU.set(True)
+    try:
+        made.begin(now_ns(), faults)
+        made.publish()
+        faults.append(FaultRecord("process_kill", ("a",), 0, 0, now_ns(), None, True, ""))
+        made.publish()
+    finally:
+        SAVES_CPU.reset(token)
+    found = read_live(tmp_path / "run")
+    assert found is not None
+    assert [one.fault for one in found.faults_active] == ["process_kill"]

@@ -12,7 +12,7 @@ import contextlib
 import json
 import threading
 from collections.abc import AsyncIterator, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
@@ -33,9 +33,9 @@ from outlast._internal.results.history.reading import LiveCounts, live_counts, r
 
 PUBLISH_S: Final = 0.5
 _UNWATCHED_PAUSE_NS: Final = 5 * NS_PER_S
-"""The interval between live outage measurements during an assessment, in nanoseconds.
+"""The interval between readings of the workers' recordings during an assessment, in nanoseconds.
 
-The measurement is the most expensive part of a sample, and an assessment does not display it.
+They are the most expensive part of a sample, and an assessment needs only the run's phase and faults.
 """
 
 
@@ -74,6 +74,8 @@ class LiveFeed:
     _measured_ns: int = 0
     _measured_acks: int = 0
     _samples: SampleWriter | None = None
+    _counted: Live | None = None
+    """The last status for which the recordings were read."""
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
     def begin(self, start_ns: int, faults: Sequence[FaultRecord]) -> None:
@@ -108,10 +110,20 @@ class LiveFeed:
     def publish(self) -> None:
         """Write the current status to the status file, and add it to the stored samples."""
         with self._lock:  # the final call may overlap a periodic call that is still running in a thread
-            live = self.look()
+            live = self._without_counting() or self.look()
             _replace(self.folder / FILE, json.dumps(asdict(live)))
             self._samples = self._samples or SampleWriter(self.folder)
             self._samples.add(live)
+
+    def _without_counting(self) -> Live | None:
+        """Return the last counts with the current times and faults, or None if it is time to count again."""
+        now, last = now_ns(), self._counted
+        if not SAVES_CPU.get() or last is None or last.phase != self.phase:
+            return None
+        if now - last.at_ns >= _UNWATCHED_PAUSE_NS:
+            return None
+        faults = tuple(self._fault(record) for record in tuple(self._faults))
+        return replace(last, at_ns=now, elapsed_s=self._since_start(self.end_ns or now), faults=faults)
 
     def look(self) -> Live:
         """Sample the run's current status."""
@@ -132,7 +144,7 @@ class LiveFeed:
         self._last = (now, ok)
         is_loading = bool(self.start_ns) and not self.end_ns
         outage_s = self._measure_outage(now, ok)
-        return Live(
+        self._counted = Live(
             run=self.folder.name,
             lab=self.lab,
             drill=self.drill,
@@ -153,14 +165,14 @@ class LiveFeed:
             p50_ms=p50_ms,
             p99_ms=p99_ms,
         )
+        return self._counted
 
     def _measure_outage(self, now: int, acks: int) -> float:
         """Update the longest outage so far, and return the length of the current outage in seconds."""
         if self._outage is None:
             return 0.0
         until_ns = self.end_ns or now
-        pause_ns = _UNWATCHED_PAUSE_NS if SAVES_CPU.get() and not self.end_ns else 0
-        if self.phase in ("load", "recovering") and self._measured_ns + pause_ns < until_ns:
+        if self.phase in ("load", "recovering") and self._measured_ns < until_ns:
             with contextlib.suppress(OSError, HistoryError, ValueError, IndexError):
                 if acks != self._measured_acks or not self._outage.is_waiting:
                     self._outage.advance(until_ns)

@@ -149,8 +149,7 @@ class Load:
         connections are failing, the extra entry "new connections" holds the time at which the failures began.
         """
         following = {worker.config.name for worker in self._following() if not worker.workload.is_kit}
-        counts = live_counts(self._ops_folder) if following else ()
-        acks = {worker.worker: worker.last_ack_ns for worker in counts if worker.worker in following}
+        acks = {counts.worker: counts.last_ack_ns for counts in live_counts(self._ops_folder, following)}
         acks |= {name: program.last_ack_ns() for name, program in self.programs.items()}
         if self._connections and (since_ns := self._connections.refreshed().failing_since_ns):
             acks["new connections"] = since_ns

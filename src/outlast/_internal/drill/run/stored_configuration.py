@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import contextlib
+import json
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import lru_cache
 from pathlib import Path
 from typing import Final
 
@@ -60,10 +62,16 @@ def known_secrets(cluster: Cluster) -> list[str]:
     secret.
     """
     passwords = cluster.credentials.passwords
-    stated = secrets_in(to_document(cluster.spec) | {"differences": None})
+    stated = list(_stated_secrets(json.dumps(to_document(cluster.spec) | {"differences": None})))
     if isinstance(cluster, HasScriptSecrets):
         stated += [secret for secret in cluster.script_secrets() if not is_like_word(secret)]
     return [secret for secret in (*passwords.values(), *stated) if secret and secret not in passwords]
+
+
+@lru_cache(maxsize=4)
+def _stated_secrets(cluster_json: str) -> tuple[str, ...]:
+    """Return the secrets in a cluster's settings. The search is slow, and each reading of a log needs its result."""
+    return tuple(secrets_in(json.loads(cluster_json)))
 
 
 def without_secrets(document: RunDocument) -> RunDocument:

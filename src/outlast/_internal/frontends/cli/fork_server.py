@@ -30,6 +30,7 @@ from outlast._internal.base.config import ClusterSpec, DrillSpec
 from outlast._internal.base.config.validate import adapter_for
 from outlast._internal.base.errors import ClusterError
 from outlast._internal.base.polling import SAVES_CPU
+from outlast._internal.base.secrets import hide
 from outlast._internal.drill.run.kept_lab import KEPT_LAB
 from outlast._internal.drill.run.shared_lab import HandedLab
 from outlast._internal.frontends.cli.main import run
@@ -59,6 +60,7 @@ _LAB_MODULES: Final = (
     "outlast._internal.places.as_written.guest.store",
 )
 """The modules that the processes inside each lab would otherwise import."""
+_SAMPLE_LOG: Final = 'LOG:  user=app password=secret --password x https://app:token@db/ {"key": "value"}\n'
 _REAP_S: Final = 0.2
 
 
@@ -74,6 +76,7 @@ def _warm_up(systems: list[str]) -> None:
         rules_of(name)
         system(name).warm_up_for_forks()
     missing_parts()
+    hide(_SAMPLE_LOG)  # compiles the patterns that every run needs to store its logs
 
 
 def _run(folder: str, streams: list[int], server: int, launch_server: int) -> NoReturn:

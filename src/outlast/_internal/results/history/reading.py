@@ -150,13 +150,20 @@ def read_recent(paths: Iterable[Path], since_ns: int) -> Ops:
     return _merge(recorded)
 
 
-def live_counts(folder: Path) -> tuple[LiveCounts, ...]:
+def live_counts(folder: Path, workers: Iterable[str] | None = None) -> tuple[LiveCounts, ...]:
     """Return the current counts of each worker in ``folder``, sorted by name. The workers may still be writing.
 
     This reads only each worker's memory-mapped buffer (its tail) and name table, so the cost does not grow with
     the length of the run.
+
+    Args:
+        workers: The names of the only workers to count. Those that have not begun to record are left out.
     """
-    tails = ((path, open_tail(path / TAIL_FILE)) for path in recordings(folder))
+    if workers is None:
+        paths = recordings(folder)
+    else:
+        paths = [folder / name for name in sorted(workers) if (folder / name / NAMES_FILE).exists()]
+    tails = ((path, open_tail(path / TAIL_FILE)) for path in paths)
     return tuple(_count(path, tail) for path, tail in tails if tail is not None)
 
 
