@@ -73,8 +73,6 @@ class WorkerConfig:
         probe_period_s: How long the connection probe (see ``probe_dsns``) pauses after a successful commit.
         probe_timeout_s: The connect timeout of the connection probe, if the user set one, or else 0.
         probe_table: The table to which the connection probe writes.
-        keeps_standby_sessions: Whether clients that seek the primary may ask a standby for its role over one session,
-            instead of logging in for each attempt. It applies to the servers that ``nodes`` lists as ``address/port``.
         schema: The schema with which statements must qualify table names, or "" to rely on the search path.
     """
 
@@ -116,7 +114,6 @@ class WorkerConfig:
     probe_timeout_s: float = 0.0
     probe_table: str = "outlast_connections"
     schema: str = ""
-    keeps_standby_sessions: bool = False
 
     @property
     def processes(self) -> int:

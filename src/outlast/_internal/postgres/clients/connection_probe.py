@@ -27,9 +27,8 @@ from psycopg import OperationalError, pq
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.drill.workloads.config import WorkerConfig
-from outlast._internal.postgres.clients.endpoints import ServerEndpoint, endpoints
-from outlast._internal.postgres.clients.login_errors import split_sqlstate
-from outlast._internal.postgres.clients.logins import Login, RejectedStandbys
+from outlast._internal.postgres.clients.endpoints import endpoints
+from outlast._internal.postgres.clients.login_errors import report_sqlstates, split_sqlstate
 from outlast._internal.postgres.clients.outcome import error_text
 from outlast._internal.results.history.connections import CONNECTIONS_FILE, AttemptOutcome, ConnectionAttempt
 from outlast._internal.results.history.heartbeat import Heartbeat
@@ -75,24 +74,20 @@ _NO_ANSWER: Final = "no response"
 
 @dataclass(slots=True, eq=False)
 class _Session:
-    host: ServerEndpoint
-    login: Login
+    host: bytes
+    pgconn: pq.abc.PGconn
     events: int = select.POLLOUT
     statement: bytes = b""
     result: pq.abc.PGresult | None = None
-
-    @property
-    def pgconn(self) -> pq.abc.PGconn:
-        return self.login.pgconn
 
 
 @dataclass(slots=True, eq=False)
 class _Attempt:
     start_ns: int
     deadline_ns: int
-    untried: list[ServerEndpoint]
+    untried: list[bytes]
     sessions: list[_Session] = field(default_factory=list)
-    failures: dict[ServerEndpoint, tuple[AttemptOutcome, str, str]] = field(default_factory=dict)
+    failures: dict[bytes, tuple[AttemptOutcome, str, str]] = field(default_factory=dict)
     """The outcome, the error and its SQLSTATE, by host."""
 
 
@@ -128,10 +123,9 @@ def _connect_poll_without_gil() -> Callable[[Any], int]:
 class _Probe:
     def __init__(self, config: WorkerConfig, record: Callable[[ConnectionAttempt], object]) -> None:
         self._hosts = [
-            host for dsn in config.probe_dsns for host in endpoints(replace(config, dsn=dsn)).hosts
+            host.conninfo for dsn in config.probe_dsns for host in endpoints(replace(config, dsn=dsn)).hosts
         ]
-        """The hosts to try. The host that committed most recently comes first."""
-        self._standbys = RejectedStandbys()
+        """The connection string of each host. The host that committed most recently comes first."""
         self._record = record
         self._heartbeat = Heartbeat(config.ops_folder, "connection probe")
         self._connect_poll = _connect_poll_without_gil()
@@ -170,7 +164,6 @@ class _Probe:
             self._serve()
         for attempt in list(self._open):
             self._fail(attempt)
-        self._standbys.clear()
 
     def _begin(self) -> None:
         now = now_ns()
@@ -184,15 +177,13 @@ class _Probe:
         self._has_committed, self._due_ns = False, now + RETRY_NS
         self._connect(attempt, self._hosts[:count])
 
-    def _connect(self, attempt: _Attempt, hosts: list[ServerEndpoint]) -> None:
-        sessions = [
-            _Session(host, Login(host, self._standbys, self._connect_poll, shows_sqlstates=True))
-            for host in hosts
-        ]
+    def _connect(self, attempt: _Attempt, hosts: list[bytes]) -> None:
+        sessions = [_Session(host, pq.PGconn.connect_start(host)) for host in hosts]
         attempt.sessions += sessions
         for session in sessions:
+            report_sqlstates(session.pgconn)
             if session.pgconn.status == pq.ConnStatus.BAD:
-                self._close(attempt, session, "refused", session.login.error)
+                self._close(attempt, session, "refused", session.pgconn.get_error_message("utf-8"))
 
     def _serve(self) -> None:
         """Wait until a socket is ready or the next attempt is due, and advance the sessions that are ready."""
@@ -214,9 +205,9 @@ class _Probe:
                 return
 
     def _log_in(self, attempt: _Attempt, session: _Session) -> None:
-        status = session.login.poll()
+        status = self._connect_poll(session.pgconn)
         if status == pq.PollingStatus.FAILED:
-            self._close(attempt, session, "refused", session.login.error)
+            self._close(attempt, session, "refused", session.pgconn.get_error_message("utf-8"))
         elif now_ns() - attempt.start_ns > self._login_ns:
             self._close(
                 attempt, session, "unanswered", f"no connection within {self._login_ns / NS_PER_S:g} s"
@@ -255,11 +246,10 @@ class _Probe:
         else:
             self._close(attempt, session, "unanswered", "an earlier commit was still waiting")
 
-    def _commit(self, attempt: _Attempt, host: ServerEndpoint) -> None:
+    def _commit(self, attempt: _Attempt, host: bytes) -> None:
         now = now_ns()
         for other in list(self._open):
             (self._fail if other.start_ns < attempt.start_ns else self._drop)(other)
-        self._standbys.clear()
         self._record(ConnectionAttempt(attempt.start_ns, now, "committed"))
         self._hosts.sort(key=lambda other: other != host)
         self._has_committed, self._due_ns = True, now + self._period_ns
@@ -269,7 +259,7 @@ class _Probe:
     ) -> None:
         if not sqlstate:
             error, sqlstate = split_sqlstate(error)
-        session.login.finish()
+        session.pgconn.finish()
         attempt.sessions.remove(session)
         # libpq has no error code for a TCP timeout, so match the text. If the text does not match, the outcome stays
         # "refused". That is harmless, because "refused" and "unanswered" both count as downtime.
@@ -293,5 +283,5 @@ class _Probe:
 
     def _drop(self, attempt: _Attempt) -> None:
         for session in attempt.sessions:
-            session.login.finish()
+            session.pgconn.finish()
         self._open.remove(attempt)

@@ -21,16 +21,10 @@ _FOLLOWING = ("read-write", "primary")
 
 @dataclass(frozen=True, slots=True)
 class ServerEndpoint:
-    """One server to try. ``name`` is its ``host:port``, and ``conninfo`` is a connection string for it alone.
-
-    Attributes:
-        standby_conninfo: A connection string that also accepts a standby, or b"" if no session may be kept on this
-            server. Behind a proxy, an open session says nothing about the server that the next login reaches.
-    """
+    """One server to try. ``name`` is its ``host:port``, and ``conninfo`` is a connection string for it alone."""
 
     name: str
     conninfo: bytes
-    standby_conninfo: bytes = b""
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,7 +58,6 @@ def endpoints(config: WorkerConfig) -> ServerEndpoints:
         "tcp_user_timeout": str(math.ceil(config.tcp_user_timeout_s * 1000)),
         **({"passfile": config.passfile} if config.passfile else {}),
     }
-    follows = given.get("target_session_attrs") in _FOLLOWING
     servers = []
     for host in hosts:
         name = f"{host.get('host') or host.get('hostaddr') or 'local'}:{host.get('port', '5432')}"
@@ -72,9 +65,5 @@ def endpoints(config: WorkerConfig) -> ServerEndpoints:
         # lacks that setting, so set it for the session.
         if name in config.nodes and host.get("options"):
             host["options"] += f" -c outlast.node={config.nodes[name]}"
-        conninfo, standby_conninfo = make_conninfo("", **{**common, **host}), ""
-        is_node = f"{host.get('hostaddr')}/{host.get('port', '5432')}" in config.nodes
-        if config.keeps_standby_sessions and follows and is_node:
-            standby_conninfo = make_conninfo(conninfo, target_session_attrs="any")
-        servers.append(ServerEndpoint(name, conninfo.encode(), standby_conninfo.encode()))
-    return ServerEndpoints(tuple(servers), follows)
+        servers.append(ServerEndpoint(name, make_conninfo("", **{**common, **host}).encode()))
+    return ServerEndpoints(tuple(servers), given.get("target_session_attrs") in _FOLLOWING)

@@ -23,7 +23,6 @@ from outlast._internal.base.units import NS_PER_S
 from outlast._internal.drill.workloads.base import Invocation
 from outlast._internal.drill.workloads.config import WorkerConfig
 from outlast._internal.postgres.clients.endpoints import ServerEndpoints
-from outlast._internal.postgres.clients.logins import Login, RejectedStandbys
 from outlast._internal.postgres.clients.outcome import error_text, is_local_commit
 from outlast._internal.results.history.op import NEVER
 
@@ -47,17 +46,15 @@ class Sockets:
     Attributes:
         clients: The client that owns each file descriptor.
         alarm_ns: A lower bound on the earliest deadline of any client.
-        standbys: The standbys that the clients have met while they seek the primary.
     """
 
-    __slots__ = ("_epoll", "alarm_ns", "clients", "poll", "standbys")
+    __slots__ = ("_epoll", "alarm_ns", "clients", "poll")
 
     def __init__(self) -> None:
         self._epoll = select.epoll()
         self.poll = self._epoll.poll
         self.clients: dict[int, SqlClient] = {}
         self.alarm_ns = 0
-        self.standbys = RejectedStandbys()
 
     def wake_by(self, deadline_ns: int) -> None:
         """Make the worker check the deadlines no later than ``deadline_ns``."""
@@ -79,7 +76,6 @@ class Sockets:
             self._epoll.unregister(fd)
 
     def close(self) -> None:
-        self.standbys.clear()
         self._epoll.close()
 
 
@@ -106,7 +102,6 @@ class SqlClient:
         "_config",
         "_endpoints",
         "_fd",
-        "_login",
         "_rng",
         "_sockets",
         "_statement",
@@ -140,7 +135,6 @@ class SqlClient:
         self.state = ClientState.WAITING
         self.deadline_ns = self.down_ns = 0
         self.pgconn: pq.abc.PGconn | None = None
-        self._login: Login | None = None
         self._fd = -1
         self.rows: pq.abc.PGresult | None = None
         self.error: pq.abc.PGresult | None = None
@@ -163,8 +157,7 @@ class SqlClient:
         self.refused = False
         self._set_deadline(now_ns + (int(self._config.connect_timeout_s * NS_PER_S) or NEVER))
         try:
-            self._login = Login(endpoint, self._sockets.standbys)
-            self.pgconn = self._login.pgconn
+            self.pgconn = pq.PGconn.connect_start(endpoint.conninfo)
             self._watch(select.EPOLLOUT)
         except (OperationalError, OSError) as error:
             self.give_up(now_ns, str(error))
@@ -179,11 +172,9 @@ class SqlClient:
         return self._go_on_preparing(now_ns)
 
     def _go_on_connecting(self, now_ns: int) -> bool:
-        assert self._login is not None
-        status = self._login.poll()
-        self.pgconn = self._login.pgconn
+        assert self.pgconn is not None
+        status = self.pgconn.connect_poll()
         if status == pq.PollingStatus.OK:
-            self._sockets.standbys.clear()
             self._watch(select.EPOLLIN)
             self.pgconn.nonblocking = 1
             self.pgconn.notice_handler = self._on_notice
@@ -262,10 +253,10 @@ class SqlClient:
     def drop(self) -> None:
         """Close the connection, if there is one, and return to WAITING."""
         self._unwatch()
-        if self._login is not None:
-            self._login.pgconn.notice_handler = None
-            self._login.finish()
-            self._login = self.pgconn = None
+        if self.pgconn is not None:
+            self.pgconn.notice_handler = None
+            self.pgconn.finish()
+            self.pgconn = None
         self.rows = self.error = None
         self.committed_locally = False
         self.state = ClientState.WAITING
@@ -276,8 +267,8 @@ class SqlClient:
             self.committed_locally = True
 
     def _message(self) -> str:
-        assert self._login is not None
-        return self._login.error or "cannot connect"
+        assert self.pgconn is not None
+        return self.pgconn.get_error_message("utf-8") or "cannot connect"
 
     def _watch(self, events: int) -> None:
         """Wait for events of the connection's socket, which libpq may change while it connects."""

@@ -22,7 +22,6 @@ from outlast._internal.base.config.drill import DrillSpec
 from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import ClusterError, StalledError
 from outlast._internal.base.lab_differences import FAILING_ARCHIVER, LAB_GAP, LabDifference
-from outlast._internal.base.polling import SAVES_CPU
 from outlast._internal.base.secrets import hide
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.drill.faults.base import Fault
@@ -395,12 +394,7 @@ class StackCluster(HostControl, FeaturedServers):
         facts = self.facts["hosts"]
         names = {f"{node.address}/{facts[node.name]['port']}": node.name for node in self.spec.nodes}
         is_pooled = any(host["units"].keys() & {"pgbouncer", "pgpool"} for host in facts.values())
-        return replace(
-            config,
-            nodes=names,
-            prepared=config.prepared and not is_pooled,
-            keeps_standby_sessions=SAVES_CPU.get(),
-        )
+        return replace(config, nodes=names, prepared=config.prepared and not is_pooled)
 
     def pinned_dsn(self, node: str) -> str:
         """Return the connection string of a client that stays on one server."""
