@@ -141,6 +141,8 @@ def _describe(finding: Confirmed, proposal: FixProposal, *, is_cured: bool) -> O
         predictions = [item for item in predictions if f"{relative_name(item.file)}:{item.line}" in proved]
     is_settled = bool(is_cured or cure or predictions or finding.is_risk or case.experiment.program)
     occurrence = explain(worst.found[finding.kind], proposal.lines.hypotheses.passing, is_settled=is_settled)
+    if occurrence.script_lines and not is_cured:  # a command that was seen to fail outranks a warning too
+        predictions = [item for item in predictions if item.severity == "error"]
     summary = _summary_with_detours(finding)
     causes = [occurrence.cause]
     if reason := finding.intended_wait:

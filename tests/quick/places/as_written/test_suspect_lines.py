@@ -191,6 +191,33 @@ def test_a_traced_line_is_named_although_every_host_has_it():
     assert (failed.settings, failed.lines[0].text) == ({}, "ssh root@pool systemctl reload pgbouncer")
 
 
+def test_a_check_that_ended_a_script_is_named_but_never_removed():
+    traced = ScriptLine("db2", "/etc/pgpool2/failover.sh", 21, "It failed.")
+    found = hypotheses(CLUSTERS / "pgpool", script_lines=(traced,))
+    assert found[0].lines[0].text == "[[ $successor ]] || exit 1"
+    assert not any(entry.settings for entry in found)
+
+
+def test_a_command_for_the_stuck_program_outlasts_a_short_timer_that_a_log_names():
+    found = hypotheses(
+        CLUSTERS / "repmgr",
+        "try again later (server_login_retry)",
+        program="pgbouncer",
+        called_scripts=("/etc/repmgr/promote.sh",),
+    )
+    assert [(entry.lines[0].text, entry.is_quoted) for entry in found if entry.is_named] == [
+        ("server_login_retry = 1", False),
+        ("ssh root@pool systemctl reload pgbouncer", False),
+    ]
+
+
+def test_each_line_of_a_dotfile_that_the_peers_lack_is_tried(plant):
+    directory = plant("pgpool")
+    (directory / "db2/var/lib/postgresql/.psqlrc").write_text("\\set QUIET 1\n\\timing on\n")
+    found = hypotheses(directory)
+    assert [(entry.lines[0].line, len(entry.settings)) for entry in found] == [(1, 1), (2, 1)]
+
+
 def test_an_option_is_guessed_at_only_in_a_script_that_ran_after_the_fault(plant):
     directory = plant("repmgr", ("**/promote.sh", "standby promote", "standby promote --dry-run"))
 

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 
 from outlast._internal.assess.cases import Confirmed
+from outlast._internal.assess.evidence import explain
 from outlast._internal.assess.fix import FixProposal
 from outlast._internal.assess.settling import differences_to_check
 from outlast._internal.assess.trials import Settings
@@ -31,7 +32,11 @@ def name_suspects(finding: Confirmed, proposal: FixProposal) -> tuple[SuspectLin
         items += differences_to_check(finding.case.review, finding.worst, experiment)
     suspects: dict[str, SuspectLine] = {}
     reviewed = [_name_item(item, finding) for item in items]
-    for suspect in (*reviewed, *proposal.lines.list_suspects(finding)):
+    searched = proposal.lines.list_suspects(finding)
+    is_traced = bool(
+        explain(finding.worst.found[finding.kind], proposal.lines.hypotheses.passing).script_lines
+    )
+    for suspect in (*searched, *reviewed) if is_traced else (*reviewed, *searched):
         suspects.setdefault(suspect.place, suspect)
     return tuple(suspects.values())
 

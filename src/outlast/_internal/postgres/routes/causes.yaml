@@ -169,7 +169,7 @@ rules:
 
   - id: pooler-points-at-old-primary
     explains: [outage]
-    facts: [slow-route]
+    facts: [slow-route-to-successor]
     settings: {route: pgbouncer, pgbouncer.names_one_node: 'on'}
     cause: PgBouncer's file names one server, and nothing pointed it at another, although {outcome}.
     when:

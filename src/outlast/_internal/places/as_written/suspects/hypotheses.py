@@ -88,6 +88,7 @@ class FileSuspects:
     def list_hypotheses(self, clues: Clues) -> list[Hypothesis]:
         scale = EvidenceScale(clues, self._files, self._names)
         weighed = [(TRACED, hypothesis) for hypothesis in self._list_traced(clues)]
+        weighed += [(TELLING, hypothesis) for hypothesis in self._list_commands_for_stuck_program(clues)]
         corrections = self._vocabulary.list_corrections(list_errors(clues))
         for candidate in (*self._candidates, *filterfalse(self._has_better_edit, corrections)):
             if hypothesis := _form_hypothesis(candidate, scale, clues):
@@ -108,6 +109,23 @@ class FileSuspects:
                     lines = [line for line in file.lines if line.index + 1 == traced.line]
                     suspect = _name_line(file, traced.line, lines, traced.sentence)
                     yield Hypothesis(lines=(suspect,), is_named=True, is_quoted=True)
+
+    def _list_commands_for_stuck_program(self, clues: Clues) -> Iterator[Hypothesis]:
+        """Yield the commands that dealt with the stuck program after the fault, and that may have done it wrongly."""
+        if clues.program in ("", "postgres") or clues.script_lines:
+            return
+        program = re.compile(rf"(?<![\w/.-]){re.escape(clues.program)}(?![\w/-])")
+        reason = f"The script ran after the fault, and this line deals with {clues.program}, which was stuck."
+        copies: dict[tuple[str, str], list[SuspectLine]] = {}
+        for file in sorted(self._files, key=lambda file: file.host not in clues.hosts):
+            if file.path not in clues.called_scripts:
+                continue
+            for line in file.lines:
+                if program.search(line.text):
+                    suspect = _name_line(file, line.index + 1, [line], reason)
+                    copies.setdefault((file.path, line.text), []).append(suspect)
+        for suspects in copies.values():
+            yield Hypothesis(lines=tuple(suspects), is_named=True)
 
 
 def _form_hypothesis(candidate: CandidateEdit, scale: EvidenceScale, clues: Clues) -> Hypothesis | None:
@@ -141,9 +159,17 @@ def _form_hypothesis(candidate: CandidateEdit, scale: EvidenceScale, clues: Clue
         action="" if refusal else _describe_action(edits[0]),
         reservation=reservation(candidate) or "",
         is_named=is_named,
-        is_quoted=is_quoted and candidate.source is not EditSource.NEAR_MISS,
+        is_quoted=is_quoted and _may_need_another_value(candidate),
         batch=_choose_batch(candidate, is_quoted=is_quoted),
     )
+
+
+def _may_need_another_value(candidate: CandidateEdit) -> bool:
+    """Return whether a line stays suspect if its edit cures nothing. A log often names a timer that is innocent."""
+    edit = candidate.edits[0]
+    if candidate.source is EditSource.NEAR_MISS:
+        return False
+    return not _is_timer(edit) or any(_LONG_TIME.search(line.value) for line in edit.old)
 
 
 def _is_strong_but_untestable(hypothesis: Hypothesis, clues: Clues) -> bool:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Hashable, Iterator, Sequence
 from difflib import SequenceMatcher
+from pathlib import Path
 from typing import Final
 
 from outlast._internal.places.as_written.suspects.edits import CandidateEdit, EditSource, LineEdit
@@ -33,18 +34,19 @@ def compare_with_peers(files: Sequence[LinedFile], names: HostNames) -> Iterator
 
 
 def _list_extra_settings(file: LinedFile, peers: Sequence[str]) -> Iterator[CandidateEdit]:
-    """Yield the removal of each setting in a drop-in or an override that none of the peers has."""
-    is_optional = ".d/" in file.path or file.path.endswith(".auto.conf")
+    """Yield the removal of each setting in a drop-in, an override or a dotfile that none of the peers has."""
+    is_dotfile = Path(file.path).name.startswith(".") or file.path.endswith("/.ssh/config")
+    is_optional = is_dotfile or ".d/" in file.path or file.path.endswith(".auto.conf")
     if not is_optional or not peers or file.is_script:
         return
     by_name: list[list[FileLine]] = []
     for line in file.lines:
-        if by_name and by_name[-1][-1].name == line.name:
+        if by_name and line.name and by_name[-1][-1].name == line.name:
             by_name[-1].append(line)  # as when a drop-in resets a directive, and then sets it
         else:
             by_name.append([line])
     for lines in by_name:
-        if lines[0].name:
+        if lines[0].name or is_dotfile:
             yield CandidateEdit([LineEdit(file, lines[0].index, lines, ())], EditSource.PEERS, peers)
 
 

@@ -21,6 +21,8 @@ _INNER_SETTING: Final = re.compile(
     r"| --[\w-]+(?:=[^\s'\"]+|(?= -|['\"]|\s*$))"  # as in a command
     r"|(?<=\{) ?[\w.]+: [^,{}\[]+(?:, )?|, [\w.]+: [^,{}\[]+(?=[,}])"  # as in YAML's braces
 )
+_CHECK: Final = re.compile(r"^(?:! )?(?:\[|test |\(\()|\b(?:exit|return)\b")
+"""Matches a command that guards the rest of its script. Removing it would only hide what it has found."""
 
 
 def list_shared_edits(files: Sequence[LinedFile], names: HostNames) -> Iterator[CandidateEdit]:
@@ -68,7 +70,8 @@ def _list_removals(file: LinedFile) -> Iterator[tuple[str, LineEdit]]:
 def _list_script_removals(file: LinedFile) -> Iterator[tuple[str, LineEdit]]:
     """Yield the text of each command and of each long option, and the edit that removes it."""
     for previous, line in pairwise(file.lines):
-        if not line.is_continued and not previous.text.endswith(("\\", "|", "&&")):
+        is_whole = not line.is_continued and not previous.text.endswith(("\\", "|", "&&"))
+        if is_whole and not _CHECK.search(line.text):
             # An empty block would be a syntax error, so a command within one is replaced by one that does nothing.
             stand_in = [line.rewritten(f"{line.raw[: line.indent]}:")] if line.indent else []
             yield line.text, LineEdit(file, line.index, [line], stand_in)

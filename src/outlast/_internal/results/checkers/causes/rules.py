@@ -33,6 +33,7 @@ Fact = Literal[
     "no-primary",
     "takeover",
     "slow-route",
+    "slow-route-to-successor",
     "clients-hung",
     "standby",
     "late-writes",

@@ -155,6 +155,7 @@ def _about_primary(
     - ``new-primary``: Another node was promoted.
     - ``no-primary``: It did not come back, and no other node was promoted.
     - ``slow-route``: Clients were slow to reach the node that came back or was promoted.
+    - ``slow-route-to-successor``: Both ``slow-route`` and ``new-primary``.
     - ``clients-hung``: In addition to ``slow-route``, an operation that was sent before that node was ready was
       still in flight halfway between that time and ``end_ns``.
     - ``takeover``: Another node was promoted, and clients reached it promptly.
@@ -199,6 +200,8 @@ def _about_primary(
     slow_ns = max(SLOW_ROUTE_NS, 0 if may_take_longer else (end_ns - start_ns) // 3)
     if serving is not None and end_ns - serving.at_ns >= slow_ns:
         facts.add("slow-route")
+        if "new-primary" in facts:
+            facts.add("slow-route-to-successor")
         ops, halfway_ns = history.ops, (serving.at_ns + end_ns) // 2
         if (
             (ops.invoke_ns < serving.at_ns)
