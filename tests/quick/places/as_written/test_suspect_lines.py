@@ -218,6 +218,14 @@ def test_each_line_of_a_dotfile_that_the_peers_lack_is_tried(plant):
     assert [(entry.lines[0].line, len(entry.settings)) for entry in found] == [(1, 1), (2, 1)]
 
 
+def test_a_line_of_a_warning_is_tried_although_the_directory_is_relative(plant, monkeypatch):
+    directory = plant("patroni", ("**/pgbouncer.ini", "port=5432", "port=5433"))
+    monkeypatch.chdir(directory.parent)
+    warned = frozenset({(str(directory / "db2/etc/pgbouncer/pgbouncer.ini"), 2)})
+    actions = [entry.action for entry in hypotheses(directory.name, warned_lines=warned)]
+    assert "changing the line to `* = host=127.0.0.1`" in actions
+
+
 def test_an_option_is_guessed_at_only_in_a_script_that_ran_after_the_fault(plant):
     directory = plant("repmgr", ("**/promote.sh", "standby promote", "standby promote --dry-run"))
 

@@ -27,7 +27,9 @@ def gather_clues(finding: Confirmed, passing: Sequence[RunOutcome]) -> Clues:
         script_lines += other.script_lines
     is_about_data = finding.kind in DATA_KINDS
     is_broken = finding.symptom.is_stuck or finding.kind in (FindingKind.NO_REJOIN, FindingKind.FEATURE_LOST)
-    is_explained = bool(occurrence.script_lines or (occurrence.rules and not is_broken))
+    # The review names the very port, database or login, whereas its other warnings only name a failure.
+    is_predicted = finding.kind is FindingKind.FEATURE_LOST and finding.predictions
+    is_explained = bool(occurrence.script_lines or is_predicted or (occurrence.rules and not is_broken))
     return Clues(
         hosts=_list_hosts(finding, run, occurrence, related),
         program=occurrence.stuck_program,

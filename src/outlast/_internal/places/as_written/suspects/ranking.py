@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Sequence
+from pathlib import Path
 from typing import Final
 
 from outlast._internal.lab.interfaces.assessment import Clues
@@ -129,7 +130,7 @@ class EvidenceScale:
         for number in numbers:
             if (edit.file.path, number) in self._logged_places:
                 return _LOGGED_PLACE
-            if (edit.file.origin, number) in self._clues.warned_lines:
+            if (str(Path(edit.file.origin).absolute()), number) in self._clues.warned_lines:
                 return _WARNED
         return 0
 
