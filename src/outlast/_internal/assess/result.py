@@ -20,7 +20,7 @@ from outlast._internal.assess.evidence import explain
 from outlast._internal.assess.fix import FixProposal
 from outlast._internal.assess.judge import is_tested, standard_cases, unaccepted_findings
 from outlast._internal.assess.outcome import Occurrence, RunOutcome
-from outlast._internal.assess.repair.naming import name_suspects
+from outlast._internal.assess.repair.naming import list_leading_predictions, name_suspects
 from outlast._internal.assess.repair.rounds import FixRound
 from outlast._internal.assess.repeats import cannot_start
 from outlast._internal.assess.settling import predicted_advice, predicted_cause
@@ -134,15 +134,13 @@ def _describe(finding: Confirmed, proposal: FixProposal, *, is_cured: bool) -> O
     """Return the worst occurrence of a finding, with what the review and the other runs add to its cause."""
     case = finding.case
     worst = finding.worst
-    predictions = finding.predictions
+    predictions = finding.predictions if is_cured else list_leading_predictions(finding, proposal)
     cure = proposal.lines.cure_of(finding)
     if cure:  # the experiment outranks a warning about another line
         proved = {suspect.place for suspect in proposal.lines.list_suspects(finding)}
         predictions = [item for item in predictions if f"{relative_name(item.file)}:{item.line}" in proved]
     is_settled = bool(is_cured or cure or predictions or finding.is_risk or case.experiment.program)
     occurrence = explain(worst.found[finding.kind], proposal.lines.hypotheses.passing, is_settled=is_settled)
-    if occurrence.script_lines and not is_cured:  # a command that was seen to fail outranks a warning too
-        predictions = [item for item in predictions if item.severity == "error"]
     summary = _summary_with_detours(finding)
     causes = [occurrence.cause]
     if reason := finding.intended_wait:
@@ -206,7 +204,8 @@ def _no_remedy(finding: Confirmed, proposal: FixProposal, advice: ReportAdvice) 
         return searched
     disproved, result = proposal.rejected.get(finding.key, ({}, ""))
     tried = f"With {settings_text(disproved)}: {sentence(result)}" if disproved else ""
-    untried = [item for item in finding.predictions if f"{REVIEW_KEY}.{item.rule}" not in disproved]
+    predictions = list_leading_predictions(finding, proposal)
+    untried = [item for item in predictions if f"{REVIEW_KEY}.{item.rule}" not in disproved]
     next_step = predicted_advice(untried) or advice.without_remedy(finding)
     fallback = _SEE_DUTY if finding.worst.has_failed_duty else NO_KNOWN_SETTING
     return " ".join(filter(None, [tried, searched, next_step])) or fallback

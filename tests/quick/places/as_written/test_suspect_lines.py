@@ -226,6 +226,36 @@ def test_a_line_of_a_warning_is_tried_although_the_directory_is_relative(plant, 
     assert "changing the line to `* = host=127.0.0.1`" in actions
 
 
+@pytest.mark.parametrize(
+    ("command", "is_tried"),
+    [
+        ("ssh db1 /usr/local/bin/stand-down", False),
+        ("notify-ops Zebra774stripes", False),
+        ("psql postgresql://ops:Zebra774stripes@db1/ops -c 'TABLE log'", True),
+    ],
+)
+def test_a_failed_command_is_tried_unless_it_may_fence_or_its_secret_would_show(plant, command, is_tried):
+    directory = plant("repmgr", ("**/promote.sh", "set -e", f"set -e\n{command}"))
+    found = hypotheses(
+        directory, script_lines=(ScriptLine("db2", "/etc/repmgr/promote.sh", 3, "It failed."),)
+    )
+    tried = [entry for entry in found if entry.settings]
+    assert len(tried) == is_tried
+    fixed = [with_fix(spec_of(directory), entry.settings).sections for entry in tried]
+    assert "Zebra" not in repr((found, fixed))
+
+
+def test_a_bare_password_is_no_context_of_a_patch(plant):
+    directory = plant(
+        "repmgr",
+        ("**/promote.sh", "set -e", "set -e\nnotify-ops Zebra774stripes"),
+        ("db2/**/promote.sh", "y promote", "y promote -W"),
+    )
+    (only,) = hypotheses(directory)
+    (change,) = changes_of(spec_of(directory), only.settings)
+    assert "promote -W" in change.diff and "Zebra" not in repr(change)
+
+
 def test_an_option_is_guessed_at_only_in_a_script_that_ran_after_the_fault(plant):
     directory = plant("repmgr", ("**/promote.sh", "standby promote", "standby promote --dry-run"))
 

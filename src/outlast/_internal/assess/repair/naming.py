@@ -12,7 +12,9 @@ from outlast._internal.assess.settling import differences_to_check
 from outlast._internal.assess.trials import Settings
 from outlast._internal.base.wording import sentence
 from outlast._internal.deployment.stack.patches import list_removed_lines, relative_name
+from outlast._internal.results.checkers.causes.stuck_hop import STUCK_HOP
 from outlast._internal.results.history.assessment import ConfigChange
+from outlast._internal.results.history.coverage import TOUR
 from outlast._internal.results.history.diagnosis import SuspectLine
 from outlast._internal.results.history.review import REVIEW_KEY, ReviewItem
 
@@ -33,12 +35,22 @@ def name_suspects(finding: Confirmed, proposal: FixProposal) -> tuple[SuspectLin
     suspects: dict[str, SuspectLine] = {}
     reviewed = [_name_item(item, finding) for item in items]
     searched = proposal.lines.list_suspects(finding)
-    is_traced = bool(
-        explain(finding.worst.found[finding.kind], proposal.lines.hypotheses.passing).script_lines
-    )
-    for suspect in (*searched, *reviewed) if is_traced else (*reviewed, *searched):
+    is_outranked = finding.predictions != list_leading_predictions(finding, proposal)
+    for suspect in (*searched, *reviewed) if is_outranked else (*reviewed, *searched):
         suspects.setdefault(suspect.place, suspect)
     return tuple(suspects.values())
+
+
+def list_leading_predictions(finding: Confirmed, proposal: FixProposal) -> list[ReviewItem]:
+    """Return the items of the review that count as a finding's cause, although no cure has proved them.
+
+    A warning names only a failure, which can go wrong in many ways. In a lab, what the run itself shows outranks it.
+    """
+    occurrence = explain(finding.worst.found[finding.kind], proposal.lines.hypotheses.passing)
+    has_own_cause = occurrence.script_lines or set(occurrence.rules) - {STUCK_HOP}
+    if not has_own_cause or not finding.case.experiment.place.has_labs:
+        return finding.predictions
+    return [item for item in finding.predictions if item.severity == "error" or item.settled_by == TOUR]
 
 
 def _list_corrected(finding: Confirmed, settings: Settings) -> Iterator[SuspectLine]:

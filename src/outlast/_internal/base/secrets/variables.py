@@ -32,6 +32,7 @@ _READ: Final = re.compile(
 )
 _PROGRAM: Final = re.compile(r"(?:pg|pcp_|psql|patroni|repmgr|barman)[a-z_-]*|python[\d.]*|sudo|env|exec")
 _MESSAGE: Final = re.compile(r"(?i)\b(?:not?|failed|error|denied|refused|invalid|missing|expired|timed)\b")
+_BARE_ARGUMENT: Final = re.compile(r"""(?m)(?<=[ \t])["']?([A-Za-z\d][\w!#%^*+-]{7,})["']?(?=[\s;&|)]|$)""")
 _CHARS_MIN: Final = 4
 
 
@@ -46,11 +47,19 @@ def defined_secrets(path: str, text: str) -> list[str]:
     source = SourceText(path, text)
     if source.is_script or source.is_environment:
         found += [place.value for place in find_secrets(source) if values.is_like_password(place.value)]
+    if source.is_script:
+        found += bare_secrets(code)
     as_traced = [secret.replace("'", r"'\''") for secret in found]
     # Bash escapes each character of a quoted pattern in [[ ]], and the special characters for printf's %q.
     for escaped in (r".", r"[^\w@%+=:./#~-]"):
         as_traced += [re.sub(escaped, r"\\\g<0>", secret) for secret in found]
     return list(dict.fromkeys(found + as_traced))
+
+
+def bare_secrets(code: str) -> list[str]:
+    """Return the arguments that look like passwords, although no name or option marks them."""
+    mixed = filter(values.is_mixed, _BARE_ARGUMENT.findall(code))
+    return [word for word in mixed if values.is_like_password(word) and not values.is_name(word)]
 
 
 def detached_secrets(code: str) -> list[str]:

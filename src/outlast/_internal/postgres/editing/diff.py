@@ -17,6 +17,7 @@ from typing import Final
 from outlast._internal.base.config.formats.text import decode
 from outlast._internal.base.config.importers.base import is_secret, without_secrets
 from outlast._internal.base.secrets.suspects import may_be_near_secret
+from outlast._internal.base.secrets.variables import bare_secrets
 from outlast._internal.base.text_encoding import detect_encoding
 from outlast._internal.deployment.formats.errors import NotEditableError
 from outlast._internal.deployment.stack.patches import HIDDEN_VALUE
@@ -157,7 +158,7 @@ def hidden_lines(lines: Sequence[str]) -> Iterator[int]:
         indent = len(line) - len(line.lstrip())
         if depth is not None and (indent > depth or (indent == depth and line.lstrip().startswith("- "))):
             yield index
-        elif may_be_near_secret(line) or holds_secret(line):
+        elif may_be_near_secret(line) or holds_secret(line) or bare_secrets(line):
             depth = indent
             yield index
         elif line.strip():

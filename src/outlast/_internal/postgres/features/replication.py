@@ -23,8 +23,8 @@ _SLOTS: Final = "SELECT row_to_json(s) FROM pg_replication_slots s WHERE NOT tem
 _SYNC_ADVICE: Final = (
     "Give every node that may be promoted the same synchronous_commit, and standbys that may become synchronous. "
     "Unless the manager sets synchronous_standby_names, each node's value must name the other nodes. "
-    "Patroni 3.0.2 can empty that setting when it is restarted on the primary: restart Patroni on the standby that it "
-    "lists as synchronous, and upgrade."
+    "If you use Patroni 3.0.2, its restart on the primary can empty that setting: restart Patroni on the standby that "
+    "it lists as synchronous, and upgrade."
 )
 _SLOT_ADVICE: Final = (
     "PostgreSQL does not copy a logical slot to the standbys by default. List it under slots in Patroni's dynamic "

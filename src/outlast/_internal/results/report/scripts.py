@@ -18,6 +18,8 @@ HANG_S: Final = 10.0
 LONG_DELAY_S: Final = 30.0
 """A command that finished sooner does not explain why the cluster never recovered."""
 _SSH_FAILED: Final = 255
+_SERVER_ERROR: Final = re.compile(r"\b(?:ERROR|FATAL):")
+"""Matches the line of a server's error that gives the reason. The lines after it only repeat the statement."""
 _NOTIFIES: Final = re.compile(r"\b(?:curl|wget|mailx?|sendmail|logger)\b")
 """Commands that usually fail in a lab, which has no route to the outside."""
 
@@ -106,7 +108,8 @@ def _script_line(call: TracedCall, step: TracedStep) -> ScriptLine:
         sentence += f" when it was called with `{shlex.join(call.arguments)}`"
     sentence += f": `{step.text}`"
     if step.error_output:
-        sentence += f" ({step.error_output[-1].rstrip('.')})"
+        errors = list(filter(_SERVER_ERROR.search, step.error_output)) or step.error_output
+        sentence += f" ({errors[-1].rstrip('.')})"
     return ScriptLine(call.host, call.path, step.line, f"{sentence}.", " ".join(step.error_output))
 
 

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast._internal.base.secrets import hide
+from outlast._internal.base.secrets.variables import defined_secrets
 from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.services import SERVER_OWNERS
@@ -158,7 +159,8 @@ def _read_file(host: str, path: str, file: HostFile, programs: tuple[str, ...], 
     raw = split_lines(text)
     is_script = text.startswith("#!") or path.endswith(".sh")
     is_password_file = _PASSWORD_FILE.search(Path(path).name) or len(text.split()) == 1
-    public = set() if is_password_file else set(split_lines(hide(text)))
+    secrets = defined_secrets(path, text) if is_script else []
+    public = set() if is_password_file else set(split_lines(hide(text, secrets)))
     return LinedFile(host, path, file.origin, programs, is_script, role, list(_parse(raw, public)))
 
 

@@ -44,6 +44,9 @@ _SCRIPT_SAFEGUARD: Final = re.compile(
     r"(?i)fenc|stonith|ipmi|watchdog|softdog|poweroff|\bsync\b|synchronous|test ! -[ef]|\bcmp\b"
     r"|\bssh\b.*\b(stop|kill|del)\b"
 )
+_REACHES_OUT: Final = re.compile(r"\b(ssh|curl|aws|gcloud|az|govc|virsh)\b|/usr/local/|/opt/|\.(sh|py)\b")
+_PROMOTES: Final = re.compile(r"\b(pg_)?promote\b")
+_FENCING_HOOK: Final = re.compile(r"fenc|stonith|pre.?promote")
 _ERASURE: Final = re.compile(r"\brm\s+-\w*[rR]|pg_resetwal|\bmkfs|--delete")
 _ACCESS: Final = re.compile(
     r"hba|ident|ssl|tls|auth|verif|cert|cafile|crl|cipher|allowlist|insecure|security|channel_binding|gss|sudoers|ssh/|acl\b"
@@ -85,6 +88,8 @@ def _refuse_edit(edit: LineEdit, candidate: CandidateEdit) -> str | None:
         _SCRIPT_SAFEGUARD.findall(edit.new_text)
     ):
         return "a change could weaken durability or fencing"
+    if _may_fence(edit):
+        return "a change could weaken durability or fencing"
     if _ERASURE.search(edit.new_text):
         return "a change could erase data"
     if edit.file.is_script:
@@ -101,10 +106,23 @@ def _refuse_edit(edit: LineEdit, candidate: CandidateEdit) -> str | None:
     return None
 
 
+def _may_fence(edit: LineEdit) -> bool:
+    """Return whether an edit removes a command that can reach another host, and that precedes a promotion."""
+    file = edit.file
+    if (
+        not file.is_script
+        or not edit.is_removal
+        or not any(_REACHES_OUT.search(line.text) for line in edit.old)
+    ):
+        return False
+    later = [line.text for line in file.lines if line.index > edit.old[-1].index]
+    return bool(_FENCING_HOOK.search(file.path)) or any(map(_PROMOTES.search, later))
+
+
 def _removes_stray_secret(candidate: CandidateEdit) -> bool:
-    """Return whether an edit only removes a setting that the peers lack, in a way that a diff can hide."""
+    """Return whether an edit only removes a command or a stray setting, in a way that a diff can hide."""
     edit = candidate.edits[0]
-    if not candidate.is_odd or edit.new or len(edit.old) != 1:
+    if not (candidate.is_odd or edit.file.is_script) or edit.new or len(edit.old) != 1:
         return False
     return bool(edit.old[0].name) and holds_secret(edit.old[0].raw)
 

@@ -84,9 +84,7 @@ def _names(states: Iterable[FeatureState]) -> str:
 def _cause(lost: Sequence[FeatureState], lapses: Sequence[FeatureState]) -> Cause:
     sentences = []
     if lost:
-        sentences.append(
-            f"Every node rejoined and writes resumed, but the cluster did not restore {_names(lost)}."
-        )
+        sentences.append(f"After the faults, the cluster did not restore {_names(lost)}.")
     if lapses:
         sentences.append(f"The workload kept writing, but the cluster was left without {_names(lapses)}.")
     states = [*lost, *lapses]
