@@ -17,7 +17,7 @@ from outlast._internal.results.checkers.overload import (
     unsent_share,
 )
 from outlast._internal.results.history.connections import ConnectionAttempt
-from outlast._internal.results.history.history import History
+from outlast._internal.results.history.history import FinalRead, History, NodeContent, NodeObservation
 from outlast._internal.results.history.lateness import Lateness
 from outlast._internal.results.history.op import UNSENT, Outcome
 
@@ -117,6 +117,24 @@ def test_a_near_miss_is_excused_and_a_far_one_fails(name: str, limit: float, nea
 def test_a_node_that_never_came_back_is_excused_only_after_a_short_wait(finding: Finding) -> None:
     assert judged(finding, busy(0.75, until_s=40 + 20)).verdict is INVALID
     assert judged(finding, busy(1.0, until_s=40 + 120)).verdict is FAIL
+
+
+@pytest.mark.parametrize(
+    ("role", "missing", "share", "verdict"),
+    [
+        ("unreachable", (), 1.0, INVALID),
+        ("unreachable", (), 0.6, FAIL),
+        ("unreachable", ("db3",), 1.0, FAIL),
+        ("standby", (), 1.0, FAIL),
+    ],
+)
+def test_a_node_that_caught_up_after_the_wait_is_excused_by_a_saturated_machine(
+    role, missing, share, verdict
+):
+    final = FinalRead("db1", 1, 0, s(110), {}, (NodeContent("db2", 0, {}, {}),), missing)
+    history = replace(RUN, final=final, observations=(NodeObservation(s(39), "db2", "node", role, 1, 0),))
+    finding = Finding("recovery", FAIL, "db2 is unreachable")
+    assert judged(finding, busy(share, until_s=110), history).verdict is verdict
 
 
 def without_free_clients() -> History:

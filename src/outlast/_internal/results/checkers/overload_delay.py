@@ -102,10 +102,10 @@ class Overload:
         slowdown = min(self.slowdown(took_s), slowdown_max)
         return max(work_s, WORK_S_MIN) * (slowdown - 1) + self.stalled_s()
 
-    def recovery_s(self) -> float:
+    def recovery_s(self, slowdown_max: float = WAKING_SLOWDOWN_MAX) -> float:
         """Return how long a node's recovery may take on a machine that is this slow."""
         period_s = (self.until_ns - self.since_ns) / NS_PER_S
-        return RECOVERY_WORK_S + self.delay_s(RECOVERY_WORK_S, period_s, WAKING_SLOWDOWN_MAX)
+        return RECOVERY_WORK_S + self.delay_s(RECOVERY_WORK_S, period_s, slowdown_max)
 
 
 def is_starved(faults: Sequence[FaultRecord], start_ns: int, end_ns: int) -> bool:
@@ -260,7 +260,20 @@ def _never_back(overload: Overload, history: History) -> str:
     starved = is_starved(history.faults, since_ns, overload.until_ns)
     waiting = replace(overload, since_ns=since_ns, starved=starved)
     waited_s = (waiting.until_ns - waiting.since_ns) / NS_PER_S
-    needed_s = waiting.recovery_s()
+    # A node that did come back has spent the time on crash recovery and a rewind, which are CPU-bound.
+    needed_s = waiting.recovery_s(SLOWDOWN_MAX if _came_back_late(history) else WAKING_SLOWDOWN_MAX)
     return (
         f"even on this machine, recovery should take at most {needed_s:.0f} s" if waited_s > needed_s else ""
     )
+
+
+def _came_back_late(history: History) -> bool:
+    """Return whether a node was still down after the workload, and yet every node had caught up by the final read."""
+    if history.final is None or history.final.missing:
+        return False
+    last_roles: dict[str, str] = {}
+    for seen in sorted(history.observations, key=lambda seen: seen.at_ns):
+        if seen.source == "node" and seen.at_ns <= history.end_ns:
+            last_roles[seen.node] = seen.role
+    caught_up = {content.node for content in history.final.contents}
+    return any(role not in ("primary", "standby") for node, role in last_roles.items() if node in caught_up)
