@@ -80,7 +80,7 @@ def test_a_loop_that_sleeps_on_purpose_or_has_finished_is_not_stalled(supervisor
 def test_a_crash_of_the_connection_probe_is_noticed(supervisor, config, monkeypatch):
     crashed = threading.Event()
     monkeypatch.setattr(threading, "excepthook", lambda _crash: crashed.set())
-    monkeypatch.setattr("outlast._internal.postgres.clients.logins.report_sqlstates", crash)
+    monkeypatch.setattr("outlast._internal.postgres.clients.connection_probe.report_sqlstates", crash)
     with probing_connections(config):
         until(crashed.is_set, "the crash")
         assert check_for(supervisor, 0) == "Outlast's connection probe crashed"

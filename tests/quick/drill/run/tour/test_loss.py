@@ -1,6 +1,5 @@
 """The cluster works without some of its hosts."""
 
-import asyncio
 from unittest.mock import patch
 
 import pytest
@@ -9,6 +8,7 @@ from toured_cluster import (
     TouredCluster,
     run_step,
 )
+from waiting import delay
 
 from outlast._internal.base.config.tour import WriteCarrier
 from outlast._internal.base.errors import HostError
@@ -101,7 +101,7 @@ async def test_a_fault_with_the_worst_timing_waits_for_that_moment():
 @pytest.mark.parametrize("kind", ["fault", "loss"])
 async def test_a_fault_is_not_healed_before_the_clients_service_is_steady(kind, monkeypatch):
     async def become_steady(_clients, _faults):
-        await asyncio.sleep(20)
+        await delay(20)
         return True
 
     monkeypatch.setattr(ClientRecovery, "wait_until_steady", become_steady)
