@@ -272,6 +272,7 @@ class Assessment:
         coverage: The matrix of hosts and duties, for the unpatched files.
         coverage_with_fix: The same matrix with the recommended change.
         failure_verdicts: The verdict on each planned failure, by name. It lacks those that ``--exitfirst`` skipped.
+        page: The path of the assessment's HTML page, or "" if it has none.
     """
 
     verdict: Literal["pass", "fail", "unknown"]
@@ -313,6 +314,7 @@ class Assessment:
     coverage_with_fix: tuple[HostDuty, ...] = ()
     inconclusive_runs: tuple[InconclusiveRun, ...] = ()
     failure_verdicts: Mapping[str, str] = field(default_factory=dict)
+    page: str = ""
 
 
 DOWNTIME_KINDS: Final = frozenset(

@@ -17,7 +17,7 @@ _TERM: Final = re.compile(r"(?<![\w./$-])[\w/][\w./-]{2,}\w")
 _COMPLAINT: Final = re.compile(
     r"(?i)not found|no such|not exist|(?:not|unable to) (?:find|open|access|translate|resolve)|unknown"
 )
-"""A refused connection is no such complaint, because most faults cause that."""
+"""A refused connection does not count as a complaint, because most faults cause one."""
 _SIMILARITY_MIN: Final = 0.75
 _WRONG_LINES_MAX: Final = 3
 """A term that more lines have is too widely used to be a slip."""
@@ -55,7 +55,7 @@ class Vocabulary:
         return len({self._names.mask(line.text) for _file, line in self._uses[term]})
 
     def _find_similar(self, term: str) -> str | None:
-        """Return the most similar term that is no rarer. A bare command may also match a program's path."""
+        """Return the most similar term that is at least as common. A bare command may also match a path."""
         scores: dict[str, tuple[float, bool, int]] = {}
         for other in self._uses:
             compared = other if "/" in term else other.rpartition("bin/")[2]
