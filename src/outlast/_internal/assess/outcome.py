@@ -32,6 +32,7 @@ class Occurrence:
         caused_by_cluster: Whether a run of the user's program shows the cluster to be at fault.
         stuck_host: The host of the first hop that was stuck, or "".
         stuck_program: The program of that hop, or "".
+        stuck_problem: What probes found wrong with that hop, or "" if they did not find it.
         log_lines: The log lines that were new since the fault, the best first.
         script_lines: The lines of the user's scripts that may explain the finding, the best first.
         called_scripts: The paths of the user's scripts that ran after the fault, other than health checks.
@@ -47,6 +48,7 @@ class Occurrence:
     caused_by_cluster: bool = False
     stuck_host: str = ""
     stuck_program: str = ""
+    stuck_problem: str = ""
     log_lines: tuple[QuotedLogLine, ...] = ()
     script_lines: tuple[ScriptLine, ...] = ()
     called_scripts: tuple[str, ...] = ()

@@ -19,12 +19,14 @@ from outlast._internal.assess.cases import (
 from outlast._internal.assess.evidence import explain
 from outlast._internal.assess.fix import FixProposal
 from outlast._internal.assess.judge import is_tested, standard_cases, unaccepted_findings
+from outlast._internal.assess.lab_place import drill_command
 from outlast._internal.assess.outcome import Occurrence, RunOutcome
 from outlast._internal.assess.repair.naming import list_leading_predictions, name_suspects
 from outlast._internal.assess.repair.rounds import FixRound
 from outlast._internal.assess.repeats import cannot_start
 from outlast._internal.assess.settling import predicted_advice, predicted_cause
 from outlast._internal.assess.trials import Settings, Trial
+from outlast._internal.assess.unfinished import WAS_INTERRUPTED
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.base.wording import joined, sentence
 from outlast._internal.deployment.stack.patches import relative_name
@@ -49,7 +51,7 @@ _SUSPECTED: Final = {
     FindingKind.NEEDLESS_FAILOVER: "The primary was demoted unnecessarily in the simulation",
 }
 _ENDED_BEFORE: Final = {
-    "interrupted": "the assessment was interrupted",
+    "interrupted": WAS_INTERRUPTED,
     "stopped": "the assessment had to stop",
     "exitfirst": "--exitfirst ended the assessment",
 }
@@ -87,6 +89,8 @@ def _replay(trial: Trial | None, seed: int) -> str:
     if trial is None:
         return ""
     experiment = trial.experiment
+    if experiment.failure.origin == "simulation":  # --only has no name for it
+        return drill_command(trial.file, seed)
     return experiment.place.replay(experiment.drill.name, seed, file=trial.file, has_fix=bool(trial.settings))
 
 
@@ -127,6 +131,9 @@ def _confirmed(
         no_remedy=no_remedy,
         suspects=name_suspects(lead, proposal),
         log_lines=sighting.log_lines[:_LOG_LINES_SHOWN],
+        stuck_host=sighting.stuck_host,
+        stuck_program=sighting.stuck_program,
+        stuck_problem=sighting.stuck_problem,
     )
 
 

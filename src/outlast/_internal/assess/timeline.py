@@ -38,9 +38,11 @@ def _faults(run: ShownRun) -> Iterator[TimelineEvent]:
     for fault in run.faults:
         nodes = ", ".join(fault.targets)
         params = ", ".join(f"{name}={value}" for name, value in fault.params.items() if value)
-        yield TimelineEvent(fault.at_s, nodes, f"{fault.fault} ({params})" if params else fault.fault)
-        if fault.healed_s is not None:
-            yield TimelineEvent(fault.healed_s, nodes, f"{fault.fault} ends")
+        start_s = fault.at_s if fault.start_s is None else fault.start_s
+        end_s = fault.healed_s if fault.end_s is None else fault.end_s
+        yield TimelineEvent(start_s, nodes, f"{fault.fault} ({params})" if params else fault.fault)
+        if end_s is not None:
+            yield TimelineEvent(end_s, nodes, f"{fault.fault} ends")
 
 
 def _roles(run: ShownRun) -> Iterator[TimelineEvent]:

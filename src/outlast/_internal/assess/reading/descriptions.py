@@ -34,6 +34,7 @@ def describe_finding(
         step=cause.step or "",
         stuck_host=cause.host,
         stuck_program=cause.program,
+        stuck_problem=cause.problem,
     )
 
 

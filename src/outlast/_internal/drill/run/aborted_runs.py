@@ -8,6 +8,7 @@ and the logs of every node.
 from __future__ import annotations
 
 import asyncio
+import time
 import traceback
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -29,6 +30,7 @@ from outlast._internal.results.checkers.base import Finding, Verdict, worst
 from outlast._internal.results.checkers.lab_differences import difference_findings
 from outlast._internal.results.history.history import FaultRecord, History, LogExcerpt, NodeObservation
 from outlast._internal.results.history.lateness import Lateness
+from outlast._internal.results.history.log_text import START_TIME_NS
 from outlast._internal.results.history.op import Ops
 from outlast._internal.results.history.reading import read_ops, recordings
 from outlast._internal.results.history.sketch import sketch
@@ -150,7 +152,8 @@ async def store_unjudged(folder: Path, what: Unjudged, findings: Sequence[Findin
     said: tuple[LogExcerpt, ...] = ()
     if what.cluster is not None:
         logs = await collect_logs(what.cluster, folder, since_ns, what.faults)
-        document = replace(document, notes={**document.notes, **logs})
+        start_time_ns = time.time_ns() - now_ns() + what.start_ns
+        document = replace(document, notes={**document.notes, **logs, START_TIME_NS: start_time_ns})
         await asyncio.to_thread(store_logs, what.cluster, folder)
         said = await asyncio.to_thread(logged_lines, what.cluster, what.start_ns, what.faults, (), logs)
     history = History(

@@ -10,6 +10,7 @@ from functools import partial
 from typing import Final
 
 from outlast._internal.base.clock import now_ns
+from outlast._internal.base.documents import JSON
 from outlast._internal.base.secrets import redacted_log
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.base.units import NS_PER_S
@@ -19,7 +20,7 @@ from outlast._internal.drill.run.stored_configuration import known_secrets
 from outlast._internal.lab.clusters.service_registry import log_files
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.hooks import HasSideLogs
-from outlast._internal.lab.interfaces.hops import ProbesHops, StuckHop
+from outlast._internal.lab.interfaces.hops import ProbesHops, StuckHop, TracesPath
 from outlast._internal.results.checkers.causes.novelty import (
     PAUSE_S_MAX,
     RECURRING_S,
@@ -27,10 +28,12 @@ from outlast._internal.results.checkers.causes.novelty import (
     summarise_logs,
 )
 from outlast._internal.results.checkers.causes.search import HOP_LOG
+from outlast._internal.results.history.client_path import CLIENT_PATH
 from outlast._internal.results.history.diagnosis import QuotedLogLine, Severity
 from outlast._internal.results.history.history import FaultRecord, LogExcerpt
 from outlast._internal.results.history.log_summary import LogSummary
 
+_LOG: Final = logging.getLogger("outlast.run.blame")
 _TIMEOUT_S: Final = 12.0
 _EXPLAINED: Final = ("commit-waits", "read-only", "misrouted")
 """The problems whose reason the probes have seen, so that a log line could only distract."""
@@ -51,9 +54,7 @@ async def probe_hops(cluster: Cluster, since_ns: int, route: str = "") -> StuckH
         async with asyncio.timeout(scaled(_TIMEOUT_S)):
             hop = await cluster.stuck_hop(route)
     except Exception as error:  # noqa: BLE001 - a run and its verdict must not be lost to their explanation
-        logging.getLogger("outlast.run.blame").warning(
-            "warning: cannot probe the hops: %s", type(error).__name__
-        )
+        _LOG.warning("warning: cannot probe the hops: %s", type(error).__name__)
         return None
     if hop is None:
         return None
@@ -63,6 +64,17 @@ async def probe_hops(cluster: Cluster, since_ns: int, route: str = "") -> StuckH
         errors = await asyncio.to_thread(_new_errors, cluster, logged, since_ns, hop.program)
         sentence = describe_hop(hop, errors)
     return replace(hop, sentence=redacted_log(sentence, known_secrets(cluster)))
+
+
+def note_client_path(cluster: Cluster, route: str) -> dict[str, JSON]:
+    """Return the entry for a run's notes that has the clients' path, or {} if that is not known."""
+    if not isinstance(cluster, TracesPath):
+        return {}
+    try:
+        return {CLIENT_PATH: cluster.client_path(route).to_document()}
+    except Exception as error:  # noqa: BLE001 - a run and its verdict must not be lost to their picture
+        _LOG.warning("warning: cannot trace the clients' path: %s", type(error).__name__)
+        return {}
 
 
 def describe_hop(hop: StuckHop, errors: Sequence[QuotedLogLine]) -> str:

@@ -9,6 +9,7 @@ way.
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -22,7 +23,7 @@ from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import ClusterError
 from outlast._internal.base.lab_differences import LAB_GAP
 from outlast._internal.base.timeout_scaling import scaled
-from outlast._internal.drill.run.blame import summarise_run
+from outlast._internal.drill.run.blame import note_client_path, summarise_run
 from outlast._internal.drill.run.cause_rules import diagnostician_for, explained_again, logged_lines
 from outlast._internal.drill.run.checks import Terms, make_checkers, measured_availability, not_installed
 from outlast._internal.drill.run.collected_logs import collect_logs
@@ -79,6 +80,7 @@ from outlast._internal.results.history.history import (
 )
 from outlast._internal.results.history.lateness import Lateness
 from outlast._internal.results.history.log_summary import LOG_SUMMARY
+from outlast._internal.results.history.log_text import START_TIME_NS
 from outlast._internal.results.history.reading import read_ops
 from outlast._internal.results.history.scripts import SCRIPTS
 from outlast._internal.results.history.store import RECORDINGS, RunDocument, save_run
@@ -182,6 +184,7 @@ async def conclude(
     require_sound_route(cluster, record.start_ns)
     restored = await read_restored(cluster, drill, record.faults, say)
     logs = await _stored_logs(cluster, start.folder, record)
+    logs |= await asyncio.to_thread(note_client_path, cluster, prepared.route)
     said = await asyncio.to_thread(logged_lines, cluster, record.start_ns, record.faults, record.waits, logs)
     say("checking the history")
     history = await _history(cluster, record, start.folder, final, restored, said)
@@ -264,6 +267,7 @@ async def _stored_logs(cluster: Cluster, folder: Path, record: RunRecord) -> dic
         notes[SCRIPTS] = [call.to_document() for call in calls]
     summary = await asyncio.to_thread(summarise_run, cluster, record.start_ns, record.faults)
     notes[LOG_SUMMARY] = summary.to_document()
+    notes[START_TIME_NS] = time.time_ns() - now_ns() + record.start_ns
     return {**notes, **cluster.run_notes} if isinstance(cluster, HasRunNotes) else notes
 
 

@@ -3,26 +3,28 @@
 from __future__ import annotations
 
 import contextlib
-import json
 import re
 import time
-from bisect import bisect
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
-from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Final
 
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.config.traits import TRAITS
 from outlast._internal.base.secrets import redacted_log
-from outlast._internal.base.units import NS_PER_S
 from outlast._internal.drill.run.stored_configuration import known_secrets
 from outlast._internal.lab.clusters.service_registry import log_files
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.results.checkers.causes.rules import CauseRule
 from outlast._internal.results.history.history import FaultRecord, LogExcerpt
+from outlast._internal.results.history.log_text import (
+    POSTGRESQL,
+    LineGroups,
+    fault_breaks_ns,
+    source_of,
+    time_lines,
+)
 
 SAID_MAX: Final = 400
 """The maximum number of notable log lines, such as errors and promotions, to keep for a run.
@@ -37,65 +39,8 @@ Half of them are the first matches, and half are the last.
 TEXT_CHARS_MAX: Final = 400
 READ_BYTES_MAX: Final = 64 << 20
 """The maximum number of bytes that are read from the end of each log."""
-PAUSE_NS: Final = 12 * NS_PER_S
-"""The longest pause across which repeats of a line are merged, in nanoseconds.
-
-After a longer pause, the line is a new event. The limit is just above the 10 s at which Patroni repeats its lines by
-default.
-"""
-
-_CLOCK_SKEW: Final = timedelta(hours=1)
-"""How far in the future a timestamp without a date may lie before it counts as yesterday's."""
-
-_LINE: Final = re.compile(
-    r"\[?(?:(?P<date>\d{4}-\d\d-\d\d)[ T])?(?P<time>\d\d:\d\d:\d\d(?:[.,]\d+)?)"
-    r"(?: ?(?:GMT|UTC|Z)|\+00:00)?[\]:]?\s*(?P<text>.*)"
-)
-"""The timestamp at the start of a line from Patroni, PostgreSQL, the proxies, repmgrd, pg_autoctl or raftlog.
-
-The date is optional, because pg_autoctl and raftlog print none.
-"""
-_COMPACT_TIME: Final = re.compile(r"^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z")
-"""Matches a timestamp in the format of ``clock.timestamp``, such as 20250101T120000Z."""
-
-_POSTGRESQL: Final = "postgresql"
-_OF_POSTGRESQL: Final = re.compile(r"\[\d+\] .{0,80}?\b(?:LOG|WARNING|ERROR|FATAL|PANIC|DETAIL|HINT):  ")
-"""Matches a PostgreSQL log line.
-
-Such lines also appear in a cluster manager's log, if the manager started the server.
-"""
-
 _NOTABLE: Final = r"\b(?:WARN(?:ING)?|ERROR|FATAL|PANIC|CRITICAL)\b|\b(?:promot|demot|fenc|refus|failover)"
 """Matches a notable line in any program's log. Systems add phrases in ``SystemTraits.notable_log_phrases``."""
-
-_CHANGING: Final = re.compile(r"(?<![\w-])(?<!node )[0-9A-F]*\d[0-9A-F/.:]*")
-"""Matches the numbers that may differ between repeats of a line. Numbers in names and node IDs do not match."""
-
-
-class LineGroups:
-    """Merges the repeats of a log line into its first occurrence. Add the lines of each log in time order.
-
-    Args:
-        breaks_ns: Sorted times across which repeats are never merged, even if there is no pause.
-    """
-
-    def __init__(self, breaks_ns: Sequence[int] = ()) -> None:
-        self._breaks_ns = breaks_ns
-        self._lines: list[LogExcerpt] = []
-        self._open: dict[tuple[str, str, str, int], int] = {}
-
-    def add(self, line: LogExcerpt) -> None:
-        key = (line.node, line.log, _CHANGING.sub("#", line.text), bisect(self._breaks_ns, line.at_ns))
-        place = self._open.get(key)
-        if place is None or line.at_ns - self._lines[place].last_ns > PAUSE_NS:
-            self._open[key] = len(self._lines)
-            self._lines.append(replace(line, last_ns=line.at_ns))
-        else:
-            first = self._lines[place]
-            self._lines[place] = replace(first, times=first.times + 1, last_ns=line.at_ns)
-
-    def lines(self) -> tuple[LogExcerpt, ...]:
-        return tuple(self._lines)
 
 
 def notable_log_lines(
@@ -117,7 +62,7 @@ def notable_log_lines(
         faults: Repeats of a line are not merged across the start or the healing of a fault.
     """
     wall_ns = time.time_ns() - now_ns()
-    breaks_ns = _breaks_ns(faults)
+    breaks_ns = fault_breaks_ns(faults)
     secrets = known_secrets(cluster)
     # Use the phrases of all systems, because an attached cluster, or a lab that runs the user's own files,
     # may run any system's programs.
@@ -136,13 +81,13 @@ def notable_log_lines(
                 decisive[LogExcerpt(at_ns - wall_ns, member.name, name, text, last_ns=at_ns - wall_ns)] = None
             groups = LineGroups(breaks_ns)
             for at_ns, text, is_timed in _lines(path, start_ns + wall_ns, end_ns + wall_ns, secrets):
-                log = _POSTGRESQL if _OF_POSTGRESQL.match(text) else name
+                log = source_of(text, name)
                 if (is_timed and notable.search(text)) or any(
                     pattern.search(text) for pattern in wanted[log]
                 ):
                     groups.add(LogExcerpt(at_ns - wall_ns, member.name, log, text))
             lines = groups.lines()
-            for log in {name, _POSTGRESQL}:
+            for log in {name, POSTGRESQL}:
                 for expression in wanted[log]:
                     found = [line for line in lines if line.log == log and expression.search(line.text)]
                     decisive |= dict.fromkeys(found[: DECISIVE_MAX // 2] + found[-DECISIVE_MAX // 2 :])
@@ -165,11 +110,11 @@ def folded_lines(
     Repeats are not merged across the start or the healing of a fault, nor across ``break_ns``.
     """
     wall_ns = time.time_ns() - now_ns()
-    groups = LineGroups(sorted([*_breaks_ns(faults), break_ns]))
+    groups = LineGroups(sorted([*fault_breaks_ns(faults), break_ns]))
     secrets = known_secrets(cluster)
     for name, path in log_files(cluster, member).items():
         for at_ns, text, _is_timed in _lines(path, start_ns + wall_ns, end_ns + wall_ns, secrets):
-            log = _POSTGRESQL if _OF_POSTGRESQL.match(text) else name
+            log = source_of(text, name)
             groups.add(LogExcerpt(at_ns - wall_ns, member, log, text))
     return sorted(groups.lines(), key=lambda line: line.at_ns)
 
@@ -186,54 +131,15 @@ def _last_matches(
     return list(last.values())
 
 
-def _breaks_ns(faults: Sequence[FaultRecord]) -> list[int]:
-    return sorted(filter(None, (at_ns for f in faults for at_ns in (f.started_ns, f.healing_ns))))
-
-
 def _lines(path: Path, start_ns: int, end_ns: int, secrets: Sequence[str]) -> Iterator[tuple[int, str, bool]]:
     """Yield the lines of a log between two wall-clock times, as (time in ns, text, has its own timestamp).
 
-    A line without a timestamp, such as the output of pg_rewind in Patroni's log, gets the time of the
-    previous line. A long line is redacted before it is truncated, because part of a secret cannot be recognised.
+    A long line is redacted before it is truncated, because part of a secret cannot be recognised.
     """
-    at_ns = 0
-    latest = datetime.fromtimestamp(time.time_ns() / NS_PER_S, UTC) + _CLOCK_SKEW
     with contextlib.suppress(OSError), path.open("rb") as file:
         file.seek(max(0, file.seek(0, 2) - READ_BYTES_MAX))
-        for raw in file:
-            line = raw.decode(errors="replace").rstrip()
-            moment = _moment(line, latest)
-            at_ns, text = moment or (at_ns, line.strip())
+        for at_ns, text, is_timed in time_lines(file, time.time_ns()):
             if start_ns <= at_ns <= end_ns:
                 if len(text) > TEXT_CHARS_MAX:
                     text = redacted_log(text, secrets)[:TEXT_CHARS_MAX]
-                yield at_ns, text, moment is not None
-
-
-def _moment(line: str, latest: datetime) -> tuple[int, str] | None:
-    """Split a line into its wall-clock time in ns and its message. Return None if it has no timestamp.
-
-    Args:
-        latest: A timestamp without a date is placed in the 24 hours before this time.
-    """
-    if line.startswith("{"):  # etcd logs JSON
-        try:
-            told = json.loads(line)
-            at = datetime.fromisoformat(str(told["ts"]))
-            text = f"{str(told['level']).upper()}: {told['msg']} {told.get('error', '')}".strip()
-        except (ValueError, KeyError, TypeError):
-            return None
-    else:
-        match = _LINE.match(_COMPACT_TIME.sub(r"\1-\2-\3 \4:\5:\6", line))
-        if match is None:
-            return None
-        date = match["date"] or latest.date().isoformat()
-        try:
-            at = datetime.fromisoformat(f"{date}T{match['time'].replace(',', '.')}")
-        except ValueError:
-            return None
-        if not match["date"] and at.time() > latest.time():
-            at -= timedelta(days=1)
-        text = match["text"]
-    at = at if at.tzinfo is not None else at.replace(tzinfo=UTC)
-    return int(at.timestamp() * NS_PER_S), text
+                yield at_ns, text, is_timed

@@ -10,8 +10,9 @@ from outlast._internal.base.secrets import redacted_log
 from outlast._internal.drill.run.stored_configuration import known_secrets, store_configuration
 from outlast._internal.lab.clusters.service_registry import log_files
 from outlast._internal.lab.interfaces.base import Cluster
+from outlast._internal.results.history.log_text import LOGS_FOLDER
 
-FOLDER: Final = "logs"
+FOLDER: Final = LOGS_FOLDER
 LOG_BYTES_MAX: Final = 1 << 20
 """The maximum number of bytes that are kept from the end of each log."""
 

@@ -10,12 +10,12 @@ from typing import Final, Protocol, runtime_checkable
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.errors import OutlastError
 from outlast._internal.base.polling import until_tick_s
-from outlast._internal.drill.run.log_excerpts import LineGroups
 from outlast._internal.lab.hosts.base import Host, ProcessInfo
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.supervisor import supervised_task
 from outlast._internal.lab.interfaces.wait import stop_polling
 from outlast._internal.results.history.history import LogExcerpt
+from outlast._internal.results.history.log_text import LineGroups
 
 LOG: Final = "processes"
 EVERY_S: Final = 1.0

@@ -1,9 +1,11 @@
-"""The optional member through which a cluster shows where the clients' writes are stuck."""
+"""The optional members through which a cluster shows the clients' path, and where their writes are stuck on it."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 from typing import Literal, Protocol, runtime_checkable
+
+from outlast._internal.results.history.client_path import ClientPath
 
 HopProblem = Literal[
     "address-not-held",
@@ -48,4 +50,13 @@ class ProbesHops(Protocol):
         Args:
             route: The kind of route that the clients take, or "" for the cluster's own.
         """
+        ...
+
+
+@runtime_checkable
+class TracesPath(Protocol):
+    """A cluster that knows the programs between its clients and its servers."""
+
+    def client_path(self, route: str = "") -> ClientPath:
+        """Return the path for a kind of route, or for the cluster's own. This may read files."""
         ...

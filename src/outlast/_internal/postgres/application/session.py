@@ -42,6 +42,7 @@ from outlast._internal.postgres.application import (
     worker,
 )
 from outlast._internal.postgres.application.activity import ActivityWatch
+from outlast._internal.postgres.application.output_times import OutputTimes
 from outlast._internal.postgres.application.output_watch import OutputWatch
 from outlast._internal.postgres.application.primary_name import PrimaryName
 from outlast._internal.postgres.application.recorded import attempts, own_attempts, with_commits
@@ -86,6 +87,7 @@ class ProgramSession:
         self._secrets = [
             form for secret in known_secrets(self._cluster) for form in (secret, quote(secret, safe=""))
         ]
+        self._output_times = OutputTimes(self._log)
         # Commits are read from the WAL only in a lab. The WAL of an attached cluster is not accessible, and also
         # holds other applications' commits.
         is_lab = not isinstance(self._cluster, ConfinesLoad)
@@ -159,6 +161,7 @@ class ProgramSession:
         if self._settings.setup:
             await self._set_up()
         await sql_checks.check_queries(self._cluster, primary, self._config.workload, self._settings)
+        self._output_times.start()
         if self._watch:
             await self._watch.start()
         if self._activity and self._printed:
@@ -390,6 +393,7 @@ class ProgramSession:
         if self._watch:
             await self._watch.stop()
             self._name.stop()
+        await self._output_times.stop()
         await asyncio.to_thread(self._store_output)
 
     def _store_output(self) -> None:
@@ -397,6 +401,7 @@ class ProgramSession:
         write_private(path, "", append=True)
         for text in self._output():
             write_private(path, redacted_log(text, self._secrets), append=True)
+        self._output_times.store(self._folder, self._secrets)
 
     def close(self) -> None:
         """Delete the copies of the WAL."""

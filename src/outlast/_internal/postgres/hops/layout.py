@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import cycle
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from psycopg.conninfo import conninfo_to_dict
 
@@ -15,14 +15,7 @@ from outlast._internal.lab.routes.registry import own_route, route
 from outlast._internal.postgres.routes.haproxy import WRITE_PORT
 from outlast._internal.postgres.routes.pgbouncer import CLIENT_PORT
 from outlast._internal.postgres.servers.settings import POSTGRES_PORT
-
-_TITLES: Final = {
-    "haproxy": "HAProxy",
-    "pgbouncer": "PgBouncer",
-    "pgpool": "Pgpool-II",
-    "postgres": "PostgreSQL",
-    "patroni": "Patroni",
-}
+from outlast._internal.results.history.client_path import program_title
 
 
 class HopTarget(NamedTuple):
@@ -54,7 +47,7 @@ class Hop:
     targets: tuple[HopTarget, ...] = ()
 
     def __str__(self) -> str:
-        return f"{_TITLES.get(self.program, self.program)} on {self.host}"
+        return f"{program_title(self.program)} on {self.host}"
 
 
 @dataclass(frozen=True, slots=True)

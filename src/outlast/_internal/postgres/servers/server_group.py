@@ -24,10 +24,12 @@ from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.postgres.features.entries import published_ports
 from outlast._internal.postgres.features.servers import FeaturedServers
 from outlast._internal.postgres.hops.layout import layout_of_lab
+from outlast._internal.postgres.hops.stages import trace_path
 from outlast._internal.postgres.hops.walk import find_stuck_hop
 from outlast._internal.postgres.servers import process_watch, server, views
 from outlast._internal.postgres.servers.seed import SUPERUSER
 from outlast._internal.postgres.servers.settings import POSTGRES_PORT
+from outlast._internal.results.history.client_path import ClientPath
 
 POSTGRES: Final = "postgres"
 """The name that selects all of PostgreSQL's processes in ``process_ids``."""
@@ -89,6 +91,10 @@ class ServerGroup(FeaturedServers):
         """Return the hop between the clients and the primary at which writes are stuck, or None."""
         cluster = cast("Cluster", self)
         return await find_stuck_hop(cluster, layout_of_lab(cluster, route))
+
+    def client_path(self, route: str = "") -> ClientPath:
+        """Return the programs between the clients and the servers."""
+        return trace_path(layout_of_lab(cast("Cluster", self), route))
 
     async def connect(
         self,

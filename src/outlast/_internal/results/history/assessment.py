@@ -112,6 +112,9 @@ class AssessedFinding:
         caused_by_cluster: In an assessment of a program, whether the cluster is at fault, and not the program.
         suspects: The lines of the user's files that may be the cause, the likeliest first.
         log_lines: The log lines that say most about the cause, the best first.
+        stuck_host: The host of the first hop that was stuck, or of the duty that failed, or "".
+        stuck_program: The program of that hop, or "".
+        stuck_problem: What probes found wrong with that hop, such as ``down``, or "" if they did not find it.
     """
 
     kind: FindingKind
@@ -140,6 +143,9 @@ class AssessedFinding:
     caused_by_cluster: bool = False
     suspects: tuple[SuspectLine, ...] = ()
     log_lines: tuple[QuotedLogLine, ...] = ()
+    stuck_host: str = ""
+    stuck_program: str = ""
+    stuck_problem: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

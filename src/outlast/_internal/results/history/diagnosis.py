@@ -70,6 +70,7 @@ class SuspectLine:
         is_proved: Whether changing the line cured the failure in a real run.
         text: The line, or "" if it is missing or may hold a secret.
         reason: Why the line is suspected, as a sentence.
+        context: The line and its neighbours, by number, without those that may hold a secret.
     """
 
     host: str
@@ -78,6 +79,7 @@ class SuspectLine:
     is_proved: bool = False
     text: str = ""
     reason: str = ""
+    context: tuple[tuple[int, str], ...] = ()
 
     @property
     def place(self) -> str:

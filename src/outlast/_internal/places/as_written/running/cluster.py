@@ -51,6 +51,8 @@ from outlast._internal.places.as_written.sandbox.script_calls import TracedHost,
 from outlast._internal.places.as_written.section import ROUTE
 from outlast._internal.postgres.features.primary import PrimarySession
 from outlast._internal.postgres.features.servers import FeaturedServers
+from outlast._internal.postgres.hops.layout import HopLayout
+from outlast._internal.postgres.hops.stages import trace_path
 from outlast._internal.postgres.hops.walk import find_stuck_hop
 from outlast._internal.postgres.servers import views
 from outlast._internal.postgres.servers.any_encoding import open_connection
@@ -61,6 +63,7 @@ from outlast._internal.postgres.servers.inspection import brief_survey
 from outlast._internal.postgres.servers.process_watch import waits
 from outlast._internal.postgres.servers.remote_probe import ProbedServer, one_line
 from outlast._internal.postgres.servers.start_time import SERVER_START
+from outlast._internal.results.history.client_path import ClientPath
 from outlast._internal.results.history.cluster_logs import LOG_RULES
 from outlast._internal.results.history.features import FeatureKind
 from outlast._internal.results.history.rule_settings import RULE_SETTINGS
@@ -380,10 +383,14 @@ class StackCluster(HostControl, FeaturedServers):
 
     async def stuck_hop(self, route: str = "") -> StuckHop | None:
         """Return the hop between the clients and the primary at which writes are stuck, or None."""
-        layout = await asyncio.to_thread(
-            current_layout, self.spec, self.routes()[0].dsn, self.path_on_this_machine
-        )
-        return await find_stuck_hop(self, layout)
+        return await find_stuck_hop(self, await asyncio.to_thread(self._hop_layout))
+
+    def client_path(self, route: str = "") -> ClientPath:
+        """Return the programs between the clients and the servers."""
+        return trace_path(self._hop_layout())
+
+    def _hop_layout(self) -> HopLayout:
+        return current_layout(self.spec, self.routes()[0].dsn, self.path_on_this_machine)
 
     def confine(self, config: WorkerConfig) -> WorkerConfig:
         """Return a worker's settings, adapted to this cluster.

@@ -47,6 +47,7 @@ class Cause(Documented):
             listed if other advice may recommend the opposite direction.
         host: The host of the stuck hop, or the node that stayed behind, or "".
         program: The program of the stuck hop, or "".
+        problem: What probes found wrong with that hop, such as ``down`` or ``misrouted``, or "".
     """
 
     rule: str | None = None
@@ -61,6 +62,7 @@ class Cause(Documented):
     moves: Mapping[str, str] = field(default_factory=dict)
     host: str = ""
     program: str = ""
+    problem: str = ""
 
     def text_lines(self) -> list[str]:
         """Return the sentence, the log lines, each standby's reason, the remedy and its risk as lines of plain text."""

@@ -39,7 +39,14 @@ def blame_read_only_primary(search: LogSearch) -> Cause | None:
     if hop is None or hop.problem != "read-only" or symptom.kind not in ("outage", "node-behind"):
         return None
     remedy = f"Find what turns default_transaction_read_only on for {hop.host}, and correct that first."
-    return Cause(READ_ONLY_PRIMARY, hop.sentence, remedy=remedy, host=hop.host, program=hop.program)
+    return Cause(
+        READ_ONLY_PRIMARY,
+        hop.sentence,
+        remedy=remedy,
+        host=hop.host,
+        program=hop.program,
+        problem=hop.problem,
+    )
 
 
 def is_refuted(rule: CauseRule, search: LogSearch) -> bool:
@@ -67,7 +74,7 @@ def with_stuck_hop(cause: Cause, search: LogSearch) -> Cause:
         cause = Cause(STUCK_HOP, hop.sentence)
     elif hop.sentence not in cause.sentence:
         cause = replace(cause, sentence=f"{cause.sentence} {hop.sentence}")
-    return replace(cause, host=hop.host, program=hop.program)
+    return replace(cause, host=hop.host, program=hop.program, problem=hop.problem)
 
 
 def _hop_of_outage(search: LogSearch) -> _ProbedHop | None:
