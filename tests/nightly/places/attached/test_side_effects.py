@@ -18,12 +18,11 @@ from strangers import BIN, write_json
 from waiting import until
 
 from outlast._internal.base.clock import now_ns
-from outlast._internal.base.errors import AbortedError, ClusterError
+from outlast._internal.base.errors import AbortedError, ClusterError, UnavailableError
 from outlast._internal.drill.run.cluster_subject import ClusterSubject
 from outlast._internal.experiments.suites import suite
 from outlast._internal.lab.clusters import lookup
-from outlast._internal.places.attached import consumer_warnings
-from outlast._internal.places.attached.consumer_traces import BLIND_SPOTS
+from outlast._internal.places.attached import consumer_warnings, unseen_standbys
 from outlast._internal.postgres.features.consumers import consumer_again
 from outlast._internal.postgres.servers.timeline_marks import TIMELINE_TABLE
 
@@ -406,7 +405,7 @@ def test_the_plan_and_doctor_warn_against_new_slots(servers):
         outlast("drill", "by-hand", "--lab", "shop", "--dry-run"),
     ):
         output = " ".join((done.out + done.err).split())
-        assert "Do not create logical slots or publications" in output and BLIND_SPOTS in output, done
+        assert consumer_warnings.DECODING_RULES in output, done
 
 
 def add_consumer(servers, kind):
@@ -497,3 +496,75 @@ def test_blocked_writes_are_not_downtime_if_the_primary_then_dies(servers, monke
     servers.start("db1")
     servers.start("db2")
     assert done.code == 2 and MAY_HAVE_RECEIVED in done.err, done
+
+
+def assert_needs_consent(servers, cause, **keys):
+    attach(servers, **keys)
+    refused = run_workload(servers)
+    message = " ".join(refused.err.split())
+    assert cause in message and "CREATE DATABASE" not in message, refused
+    assert servers.sql("SELECT to_regnamespace('outlast_load')") == [(None,)]
+
+
+@pytest.mark.parametrize("user", ["app", "plain"])
+def test_a_standby_that_is_not_attached_needs_consent(servers, user):
+    servers.sql("GRANT CREATE ON DATABASE postgres TO plain")
+    assert_needs_consent(servers, "a standby that is not attached", nodes=["db1"], user=user)
+    asyncio.run(attach(servers, "side-effects", nodes=["db1"], user=user).prepare_load())
+
+
+@skips.unless(None if Path(BIN).parent.name == "15" else "Debian's PostgreSQL 15")
+@pytest.mark.usefixtures("debians_build")
+def test_a_standby_that_is_too_old_to_have_slots_need_not_be_attached(servers):
+    asyncio.run(attach(servers, nodes=["db1"]).prepare_load())
+
+
+def test_an_archiver_needs_no_consent(servers, tmp_path):
+    attach(servers, user="app")
+    (tmp_path / "wal").mkdir()
+    with servers.client("pg_receivewal", "barman", "-D", tmp_path / "wal"):
+        assert run_workload(servers).code == 0
+
+
+def test_a_standby_that_is_down_needs_consent(servers):
+    cluster = attach(servers)
+    servers.stop("db2")
+    try:
+        with pytest.raises(UnavailableError, match="db2 does not answer"):
+            asyncio.run(cluster.prepare_load())
+    finally:
+        servers.start("db2")
+
+
+@pytest.mark.parametrize(
+    ("statement", "cause"),
+    [
+        ("ALTER ROLE app SET track_counts = off", "track_counts is off"),
+        ("REVOKE SELECT ON pg_stat_replication FROM PUBLIC", "app may not read pg_stat_replication"),
+    ],
+)
+def test_missing_evidence_of_consumers_needs_consent(servers, statement, cause):
+    servers.sql(statement)
+    assert_needs_consent(servers, cause, user="app")
+
+
+def test_a_standby_that_replays_but_stops_answering_leaves_no_verdict(servers, monkeypatch):
+    def lock_out(*_):
+        (servers.folder / "db2" / "pg_hba.conf").write_text("host all postgres 127.0.0.1/32 trust\n")
+        end_sessions = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app'"
+        servers.sql("SELECT pg_reload_conf()", end_sessions, node="db2")
+
+    attach(servers, user="app")
+    monkeypatch.setattr(unseen_standbys, "UNSEEN_S_MAX", 1.5)
+    monkeypatch.setattr(ClusterSubject, "load_began", lock_out)
+    done = outlast_in_process("load", "append", "--lab", "shop", "--duration", "60", "--rate", "20/s")
+    assert done.code == 2 and "could decode the workload's rows unseen" in " ".join(done.err.split()), done
+
+
+def test_a_standby_that_crashes_and_returns_keeps_the_verdict(servers, monkeypatch):
+    attach(servers, user="app")
+    monkeypatch.setattr(unseen_standbys, "UNSEEN_S_MAX", 1.5)
+    monkeypatch.setattr(ClusterSubject, "load_began", lambda *_: servers.stop("db2"))
+    monkeypatch.setattr(ClusterSubject, "load_ended", lambda *_: servers.start("db2"))
+    done = outlast_in_process("load", "append", "--lab", "shop", "--duration", "8", "--rate", "20/s")
+    assert done.code == 0, done

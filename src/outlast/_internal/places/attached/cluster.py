@@ -27,6 +27,7 @@ from outlast._internal.places.attached.consumer_traces import ConsumerTraces
 from outlast._internal.places.attached.identity import IdentityCheck, ServerIdentity, Witness
 from outlast._internal.places.attached.spec import LOAD_NAME, AttachedNode, AttachedSpec
 from outlast._internal.places.attached.sync_mode import UNKNOWN, SyncReading, read_sync
+from outlast._internal.places.attached.unseen_standbys import StandbyWatch
 from outlast._internal.postgres.features import consumers
 from outlast._internal.postgres.features.archiving import RETRY_WAIT_S
 from outlast._internal.postgres.features.servers import FeaturedServers
@@ -92,6 +93,8 @@ class AttachedServers(FeaturedServers):
         """Whether the workload's schema has the trigger of ``write_guard``."""
         self.consumer_traces: ConsumerTraces | None = None
         """The consumers that samples have shown, or None if no workload's WAL can be decoded."""
+        self.standby_watch: StandbyWatch | None = None
+        """The standbys that replay the workload's WAL, or None if no standby can decode it."""
         self.emits_messages = False
         """Whether the current workload writes logical decoding messages as well as rows."""
         self.new_side_effects = ""

@@ -38,12 +38,6 @@ SELECT 'deleted', sum(pg_stat_get_tuples_deleted(oid))::text FROM {_CATALOGS}
 """
 _COUNTERS: Final = frozenset({"inserted", "deleted"})
 
-BLIND_SPOTS: Final = (
-    f"Outlast cannot notice a slot that lasts less than about {SAMPLE_EVERY_S:g} s, or that is on a standby which is "
-    "not attached or cannot be reached. It can also miss an equally brief publication in a run's last 10 s, before a "
-    "crash, or without track_counts."
-)
-
 
 @dataclass(slots=True)
 class ConsumerTraces:

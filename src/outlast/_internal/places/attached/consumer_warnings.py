@@ -16,7 +16,6 @@ from outlast._internal.base.wording import joined
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.places.attached import write_guard
 from outlast._internal.places.attached.cluster import AttachedServers
-from outlast._internal.places.attached.consumer_traces import BLIND_SPOTS
 from outlast._internal.postgres.features.consumers import consumer_again
 from outlast._internal.results.history.features import FeatureState
 
@@ -24,6 +23,10 @@ LOG: Final = logging.getLogger("outlast.plugins.attached")
 
 RECONNECT_TIMEOUT_S: Final = 12.0
 """Covers two attempts of a subscriber, pg_recvlogical or pg_receivewal, which each retry after 5 s."""
+DECODING_RULES: Final = (
+    "Do not create logical slots or publications during a run, and attach every standby that has a logical slot. "
+    "Otherwise, a consumer could receive Outlast's rows and leave no trace."
+)
 _LOGICAL_SLOTS: Final = (
     "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical' AND NOT temporary"
 )
@@ -43,10 +46,7 @@ async def decoding_caveats(cluster: AttachedServers) -> list[str]:
     caveats = await endangered_slots(cluster)
     rows_by_node = await cluster.query_nodes(write_guard.IS_NEEDED)
     if any(rows_by_node.values()) and not cluster.is_scratch_copy:
-        caveats.append(
-            "Do not create logical slots or publications during a run: they could pass on Outlast's rows. "
-            + BLIND_SPOTS
-        )
+        caveats.append(DECODING_RULES)
     return caveats
 
 

@@ -18,10 +18,11 @@ import psycopg
 from outlast._internal.base.errors import AbortedError, ClusterError, OutlastError, UnavailableError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis
-from outlast._internal.places.attached import write_guard
+from outlast._internal.places.attached import unseen_standbys, write_guard
 from outlast._internal.places.attached.cluster import AttachedServers
 from outlast._internal.places.attached.consumer_traces import SAMPLE, SAMPLE_EVERY_S, SLOTS, ConsumerTraces
 from outlast._internal.places.attached.spec import LOAD_NAME, SIDE_EFFECTS, AttachedSpec
+from outlast._internal.postgres.features.consumers import OTHER_STANDBYS
 from outlast._internal.postgres.servers.restricted_functions import allowed_rows
 from outlast._internal.postgres.servers.views import Connection, within
 from outlast._internal.results.history.connections import read_attempts
@@ -44,6 +45,12 @@ SELECT 'hidden slots', quote_ident(current_user) WHERE current_setting('wal_leve
   AND NOT (has_table_privilege('pg_catalog.pg_replication_slots', 'SELECT')
     AND has_function_privilege('pg_get_replication_slots()', 'EXECUTE'))
 UNION ALL
+SELECT 'hidden standbys', quote_ident(current_user) WHERE EXISTS ({unseen_standbys.CAN_DECODE})
+  AND NOT (has_table_privilege('pg_catalog.pg_stat_replication', 'SELECT')
+    AND has_function_privilege('pg_stat_get_wal_senders()', 'EXECUTE'))
+UNION ALL
+SELECT 'no counts', '' WHERE current_setting('wal_level') = 'logical' AND NOT current_setting('track_counts')::bool
+UNION ALL
 SELECT 'event trigger', quote_ident(evtname) FROM pg_event_trigger
 WHERE evtenabled <> 'D' AND evtevent NOT IN ('login', 'table_rewrite') AND (evttags IS NULL OR EXISTS (
   SELECT FROM unnest(evttags) AS tag
@@ -58,8 +65,24 @@ _EFFECTS: Final = {
     "slot": "the logical slot {} would pass the workload's rows to its consumer",
     "pgoutput slot": "the logical slot {} could pass the messages of wal_bytes to its consumer",
     "hidden slots": "{} may not read pg_replication_slots, so an unseen consumer could receive the workload's rows",
+    "hidden standbys": "{} may not read pg_stat_replication, so an unseen standby could decode the workload's rows",
+    "unseen standby": "a standby that is not attached or does not answer could decode the workload's rows unseen",
+    "unreachable": "{} does not answer, so it may have a logical slot that would receive the workload's rows",
+    "no counts": "track_counts is off, so a brief publication of the workload's tables could go unnoticed",
     "event trigger": "the event trigger {} would fire for the workload's tables",
 }
+_REMEDIES: Final = {
+    "hidden standbys": "let the user read pg_stat_replication",
+    "unseen standby": "attach every standby, and grant pg_monitor so that Outlast can tell a standby from an archiver",
+    "unreachable": "start every node, and make sure that Outlast can connect to it",
+    "no counts": "set track_counts = on",
+}
+"""The remedies for the effects that a separate database does not avoid."""
+_OWN_DATABASE: Final = (
+    "give the workload a database of its own: run CREATE DATABASE outlast TEMPLATE template0, and name it in "
+    "--dsn, or in the cluster file's `database` and any `clients`. Then attach that file again, with the same "
+    "--allow options"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,11 +92,13 @@ class SideEffect:
     Attributes:
         is_harmful: Whether it is known to break something, so that no permission allows it.
         has_consumer: Whether it passes on rows, which an event trigger does not.
+        remedy: How to avoid it.
     """
 
     description: str
     is_harmful: bool
     has_consumer: bool
+    remedy: str
 
 
 async def find_side_effects(cluster: AttachedServers, *, emits_messages: bool = False) -> list[SideEffect]:
@@ -82,20 +107,35 @@ async def find_side_effects(cluster: AttachedServers, *, emits_messages: bool = 
     Args:
         emits_messages: Whether a workload writes logical decoding messages as well as rows.
     """
-    listeners = set()
-    for rows in (await cluster.query_nodes(_LISTENERS)).values():
+    rows_by_node = await cluster.query_nodes(_LISTENERS)
+    listeners = await _unseen_standbys(cluster, list(rows_by_node))
+    for rows in rows_by_node.values():
         listeners.update(rows)
     return _effects(listeners, emits_messages=emits_messages)
+
+
+async def _unseen_standbys(cluster: AttachedServers, answering: Sequence[str]) -> set[tuple[Any, ...]]:
+    """Return a row like those of ``_LISTENERS`` for the standbys that can have slots, but cannot be asked."""
+    if not await _available_rows(cluster, answering, unseen_standbys.CAN_DECODE):
+        return set()
+    if silent := [node.name for node in cluster.spec.nodes if node.name not in answering]:
+        return {("unreachable", node) for node in silent}
+    if any(consumer.name == OTHER_STANDBYS for consumer in await cluster.streaming_consumers()):
+        return {("unseen standby", "")}
+    return set()
 
 
 def _effects(listeners: Iterable[tuple[Any, ...]], *, emits_messages: bool = False) -> list[SideEffect]:
     effects = []
     for kind, name in sorted(listeners):
         if kind != "pgoutput slot" or emits_messages:
-            is_harmful = kind in _PUBLICATIONS
-            effects.append(
-                SideEffect(_EFFECTS[kind].format(name), is_harmful, has_consumer=kind != "event trigger")
+            effect = SideEffect(
+                _EFFECTS[kind].format(name),
+                is_harmful=kind in _PUBLICATIONS,
+                has_consumer=kind != "event trigger",
+                remedy=_REMEDIES.get(kind, _OWN_DATABASE),
             )
+            effects.append(effect)
     return effects
 
 
@@ -118,6 +158,7 @@ async def guard_writes(cluster: AttachedServers, primary: Connection, *, has_rol
     """Install the ``write_guard`` in the workload's new schema and start sampling, if the WAL can be decoded."""
     cluster.has_write_guard = False
     cluster.consumer_traces = None
+    cluster.standby_watch = None
     cluster.new_side_effects = ""
     cursor = await primary.execute(write_guard.IS_NEEDED)
     if await cursor.fetchone() and not cluster.is_scratch_copy:
@@ -125,6 +166,8 @@ async def guard_writes(cluster: AttachedServers, primary: Connection, *, has_rol
             primary, has_role=has_role, allows_slots=cluster.attached.allows(SIDE_EFFECTS)
         )
         cluster.consumer_traces = ConsumerTraces()
+        if await allowed_rows(primary, unseen_standbys.CAN_DECODE):
+            cluster.standby_watch = unseen_standbys.StandbyWatch()
 
 
 @contextlib.asynccontextmanager
@@ -203,9 +246,13 @@ async def _new_side_effects(cluster: AttachedServers, nodes: Sequence[str], reco
     has_blocked = cluster.has_write_guard and await _has_blocked(cluster, nodes, recordings)
     if has_blocked:  # any node can show that, but only the one with the slot can name it
         nodes = [node.name for node in cluster.spec.nodes]
-    listeners, _ = await asyncio.gather(
-        _available_rows(cluster, nodes, _LISTENERS), sample_consumers(cluster, nodes)
+    listeners, has_unseen_standby, _ = await asyncio.gather(
+        _available_rows(cluster, nodes, _LISTENERS),
+        _has_unseen_standby(cluster, nodes),
+        sample_consumers(cluster, nodes),
     )
+    if has_unseen_standby:
+        listeners.add(("unseen standby", ""))
     refused = _refused(_effects(listeners), cluster.attached)
     if not refused and cluster.consumer_traces is not None:
         refused = _refused(_effects(cluster.consumer_traces.listeners, emits_messages=True), cluster.attached)
@@ -218,6 +265,18 @@ async def _new_side_effects(cluster: AttachedServers, nodes: Sequence[str], reco
             f"the schema {LOAD_NAME}"
         )
     return cause
+
+
+async def _has_unseen_standby(cluster: AttachedServers, nodes: Sequence[str]) -> bool:
+    watch = cluster.standby_watch
+    if watch is None:
+        return False
+
+    async def sample(node: str) -> None:
+        watch.add(node, await _available_rows(cluster, [node], unseen_standbys.STREAMS))
+
+    await asyncio.gather(*map(sample, nodes))
+    return watch.has_unseen_standby
 
 
 async def _has_blocked(cluster: AttachedServers, nodes: Sequence[str], recordings: Path | None) -> bool:
@@ -271,11 +330,7 @@ def _describe(effects: Sequence[SideEffect]) -> str:
 
 
 def _way_around(refused: Sequence[SideEffect]) -> str:
-    hint = (
-        "give the workload a database of its own: run CREATE DATABASE outlast TEMPLATE template0, and name it in "
-        "--dsn, or in the cluster file's `database` and any `clients`. Then attach that file again, with the same "
-        "--allow options"
-    )
+    hint = "; also ".join(dict.fromkeys(effect.remedy for effect in refused))
     if any(effect.is_harmful for effect in refused):
         return hint
     return f"{hint}. Or, if this does no harm, add --allow {SIDE_EFFECTS} to outlast attach, and use that cluster"

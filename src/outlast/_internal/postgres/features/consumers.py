@@ -45,7 +45,7 @@ UNION ALL
 SELECT 0, 'receiver', '', '', '', NULL WHERE pg_is_in_recovery()
 """
 _NAMED_KINDS: Final = ("logical", "archiver")
-_OTHER_STANDBYS: Final = "replication to the standbys that are not attached"
+OTHER_STANDBYS: Final = "replication to the standbys that are not attached"
 _LOGICAL_ADVICE: Final = (
     "To repair a logical consumer, read its log for the error, and connect it to the primary, best through the "
     "clients' entry point. For a subscriber, use ALTER SUBSCRIPTION ... CONNECTION. Start a program that has exited. "
@@ -129,7 +129,7 @@ async def _still_connected(query_nodes: NodeQuery, earlier: Sequence[_Stream]) -
 def _possible_consumers(streams: Sequence[_Stream]) -> Sequence[_Stream]:
     """Leave out the standbys' connections if all of them belong to members, whose replies do not matter here."""
     for state in _consumers(streams):
-        if state.name == _OTHER_STANDBYS:
+        if state.name == OTHER_STANDBYS:
             return streams
     return [stream for stream in streams if stream.kind in _NAMED_KINDS]
 
@@ -182,7 +182,7 @@ def _consumers(streams: Sequence[_Stream]) -> list[FeatureState]:
     if other_standbys > 0:
         detail = f"it reaches {plural(other_standbys, 'standby')}"
         states.append(
-            FeatureState(FeatureKind.CONSUMER, _OTHER_STANDBYS, other_standbys, detail, _PHYSICAL_ADVICE)
+            FeatureState(FeatureKind.CONSUMER, OTHER_STANDBYS, other_standbys, detail, _PHYSICAL_ADVICE)
         )
     return states
 
