@@ -8,7 +8,7 @@ import contextlib
 import math
 from dataclasses import replace
 from types import SimpleNamespace
-from unittest.mock import patch
+from unittest.mock import AsyncMock, patch
 
 from histories import Story
 
@@ -70,7 +70,9 @@ class TouredCluster:
         self.switchover_error = self.rebuild_error = self.marker_error = self.hop = None
         self.features = ()
         self.feature_watch = SimpleNamespace(
-            touring=lambda *_: contextlib.nullcontext(), duties=self.feature_duties
+            touring=lambda *_: contextlib.nullcontext(),
+            duties=self.feature_duties,
+            last_duties=AsyncMock(return_value=[]),
         )
         self.pressure = 0.0
         self.lags = ()

@@ -115,3 +115,23 @@ async def test_a_drill_records_a_port_that_keeps_failing(watch, pattern, lapses)
     await watch.observe_during(cluster, cluster.fault, [cluster.fault])
     record = await watch.observe_after(cluster, [cluster.fault])
     assert [state.name for state in record.lapses] == lapses
+
+
+@pytest.mark.parametrize("under_fault", [True, False])
+async def test_a_drill_does_not_trust_one_lucky_probe(watch, under_fault):
+    cluster = OnePort(lambda at_s: at_s % 2 > 0.7)
+    await watch.observe_before(cluster)
+    if under_fault:
+        await watch.observe_during(cluster, cluster.fault, [cluster.fault])
+        cluster.is_down = IS_DOWN["never"]
+    record = await watch.observe_after(cluster, [replace(cluster.fault, healed_ns=now_ns())])
+    assert [state.name for state in record.lapses] == [PORT]
+
+
+async def test_a_sound_port_adds_little_time_to_a_drill(watch):
+    cluster = OnePort(IS_DOWN["never"])
+    await watch.observe_before(cluster)
+    await watch.observe_during(cluster, cluster.fault, [cluster.fault])
+    record = await watch.observe_after(cluster, [replace(cluster.fault, healed_ns=now_ns())])
+    assert record.lapses == ()
+    assert seconds_between(cluster.fault.started_ns, now_ns()) < 2.5

@@ -20,6 +20,8 @@ from outlast._internal.results.history.history import STEADY_S, FaultRecord
 
 PERIOD_S_MIN: Final = 1.0
 SAMPLES_PER_S_MAX: Final = 3
+LAST_SERIES_S: Final = 1.5
+"""How long an entry is probed closely just before it counts as working, since it may have begun to flap late."""
 _PAUSE_S: Final = 0.5
 _PAUSE_AFTER_RELAPSE_S: Final = 0.25
 _CLOSE_GAP_S_MAX: Final = 0.9
@@ -127,7 +129,7 @@ class EntryDowntimes:
         """Probe an entry closely, until it is steady or fails.
 
         The regular samples are too far apart for that: they can all fall between the failures. If the entry has not
-        failed since ``since_ns``, the close probes that it has already had count.
+        failed since ``since_ns``, the close probes that it has already had count, but the last series must be recent.
         """
         if entry.sample is None:
             return True
@@ -150,7 +152,11 @@ class EntryDowntimes:
         return True
 
     def _unwatched_s(self, route: str, since_ns: int, confirm_s: float) -> float:
-        """Return how much longer a route needs close probes, to have had them for ``confirm_s`` without a gap."""
+        """Return how much longer a route needs close probes without a gap.
+
+        It needs them once for ``confirm_s``, and for ``LAST_SERIES_S`` up to the moment at which it is judged.
+        """
+        needed_s = confirm_s
         first_ns = 0
         last_ns = 0
         for sample in self._samples[route]:
@@ -160,10 +166,10 @@ class EntryDowntimes:
                 first_ns = sample.start_ns
             last_ns = max(last_ns, sample.end_ns)
             if seconds_between(first_ns, last_ns) >= confirm_s:
-                return 0.0
+                needed_s = min(confirm_s, LAST_SERIES_S)
         if seconds_between(last_ns, now_ns()) > _CLOSE_GAP_S_MAX:
-            return confirm_s
-        return confirm_s - seconds_between(first_ns, now_ns())
+            return needed_s
+        return needed_s - seconds_between(first_ns, now_ns())
 
     def is_steady(self, route: str, since_ns: int, confirm_s: float) -> bool:
         """Return whether service has lasted since the last failure: for ``confirm_s``, or longer after a relapse."""

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import AsyncIterator, Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from typing import Final, cast
 
 from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.base.errors import ClusterError
 from outlast._internal.base.wording import joined
-from outlast._internal.drill.run.entry_downtime import EntryDowntimes
+from outlast._internal.drill.run.entry_downtime import LAST_SERIES_S, EntryDowntimes
 from outlast._internal.drill.run.unaided import confirmation_s
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.features import ClientEntry, ShowsFeatures
@@ -32,6 +32,7 @@ class _StepEnd:
     Attributes:
         affected: The members that are down or have a fault.
         lost: The affected members, without those on which only a service such as a proxy was stopped.
+        is_last: Whether the run ends here.
     """
 
     primary: str | None
@@ -40,6 +41,7 @@ class _StepEnd:
     since_ns: int
     limit_s: float
     attempts: Attempts
+    is_last: bool = False
 
     @property
     def left_s(self) -> float:
@@ -49,6 +51,8 @@ class _StepEnd:
     @property
     def when(self) -> str:
         """A clause that describes the state."""
+        if self.is_last:
+            return f"at the end of the run, while {self.primary} was the primary"
         lost = f", during the fault on {', '.join(sorted(self.affected))}" if self.affected else ""
         return f"while {self.primary} was the primary{lost}"
 
@@ -62,6 +66,7 @@ class FeatureDuties:
 
     Attributes:
         failed: The state of each feature that has failed, by name. Its ``detail`` starts by saying when.
+        proved: The names of the entries that have worked after a step.
     """
 
     def __init__(
@@ -74,6 +79,7 @@ class FeatureDuties:
         self._first_primary: str | None = None
         self._visited: set[str | None] = set()
         self.failed: dict[str, FeatureState] = {}
+        self.proved: set[str] = set()
 
     @contextlib.asynccontextmanager
     async def watching(self) -> AsyncIterator[None]:
@@ -95,12 +101,7 @@ class FeatureDuties:
         self, faults: Sequence[FaultRecord], since_ns: int, limit_s: float, attempts: Attempts
     ) -> list[HostDuty]:
         """Wait for the features, and return their duties. See ``FeatureWatch.duties``."""
-        view = await self._cluster.view()
-        active = [fault for fault in faults if fault.healed_ns is None]
-        lost = {name for fault in active if fault.fault != "service_stop" for name in fault.targets}
-        lost |= {node.name for node in view.nodes if node.state == "unreachable"}
-        affected = lost.union(*(fault.targets for fault in active))
-        step = _StepEnd(view.primary, affected, lost, since_ns, limit_s, attempts)
+        step = await self._step_end(faults, since_ns, limit_s, attempts)
         wanted = [state for state in self._before.values() if state.name not in self.failed]
         self._downtimes.is_paused = True
         try:
@@ -112,24 +113,76 @@ class FeatureDuties:
         finally:
             self._downtimes.is_paused = False
         judged = [duty for duty in duties if duty]
-        if active:
+        if any(fault.healed_ns is None for fault in faults):
             watches: dict[str, asyncio.Task[bool]] = {}
             judged = await asyncio.gather(*(self._confirm(duty, step, watches) for duty in judged))
-        self._visited.add(view.primary)
-        if not affected and any(state.position and state.name not in self.failed for state in wanted):
+        self._visited.add(step.primary)
+        if not step.affected and any(state.position and state.name not in self.failed for state in wanted):
             await self._features.managed_slots()
         return judged
+
+    async def at_end(
+        self, names: Collection[str], faults: Sequence[FaultRecord], limit_s: float, attempts: Attempts
+    ) -> list[HostDuty]:
+        """Probe the named entries closely after the last fault, and return the duties of those that are not steady."""
+        step = replace(await self._step_end(faults, now_ns(), limit_s, attempts), is_last=True)
+        healed_ns = max((fault.healed_ns or fault.started_ns for fault in faults), default=now_ns())
+        entries = {}
+        for name, entry in self._entries.items():
+            if name in names and name not in self.failed and self._should_serve(entry, step):
+                entries[name] = entry
+        by_route = {entry.route: entry for entry in entries.values()}
+        results = await asyncio.gather(
+            *(self._ends_steady(entry, healed_ns, step) for entry in by_route.values())
+        )
+        is_steady = dict(zip(by_route, results, strict=True))
+        doubtful = [self._before[name] for name, entry in entries.items() if not is_steady[entry.route]]
+        watches: dict[str, asyncio.Task[bool]] = {}
+        duties = await asyncio.gather(*(self._unsteady_duty(state, step, watches) for state in doubtful))
+        return [duty for duty in duties if duty]
+
+    async def _step_end(
+        self, faults: Sequence[FaultRecord], since_ns: int, limit_s: float, attempts: Attempts
+    ) -> _StepEnd:
+        view = await self._cluster.view()
+        active = [fault for fault in faults if fault.healed_ns is None]
+        lost = {name for fault in active if fault.fault != "service_stop" for name in fault.targets}
+        lost |= {node.name for node in view.nodes if node.state == "unreachable"}
+        affected = lost.union(*(fault.targets for fault in active))
+        return _StepEnd(view.primary, affected, lost, since_ns, limit_s, attempts)
+
+    def _should_serve(self, entry: ClientEntry, step: _StepEnd) -> bool:
+        gone = step.affected if entry.hosts or not entry.follows_writes else step.lost
+        return entry.can_serve_without(gone, self._cluster.spec)
+
+    async def _ends_steady(self, entry: ClientEntry, healed_ns: int, step: _StepEnd) -> bool:
+        """Return whether a short series of probes, with the samples since the healing, leaves no doubt."""
+        try:
+            stays_up = await self._downtimes.stays_up(entry, healed_ns, LAST_SERIES_S)
+        except ClusterError:
+            return False
+        return stays_up and self._downtimes.is_steady(entry.route, healed_ns, confirmation_s(step.limit_s))
 
     async def _confirm(
         self, duty: HostDuty, step: _StepEnd, watches: dict[str, asyncio.Task[bool]]
     ) -> HostDuty:
-        """Watch a sampled entry that works under a fault, and fail it unless its service becomes steady.
-
-        Entries with the same route share one of the ``watches``.
-        """
+        """Watch a sampled entry that works under a fault, and fail it unless its service becomes steady."""
         if duty.state != "proved" or duty.downtime_s is None:
             return duty
         state = next(state for state in self._before.values() if duty_of(state.kind, state.name) == duty.duty)
+        duty = await self._unsteady_duty(state, step, watches) or duty
+        if duty.state == "untested":
+            return duty
+        route = self._entries[state.name].route
+        return replace(duty, downtime_s=self._downtimes.longest_s(route, step.since_ns))
+
+    async def _unsteady_duty(
+        self, state: FeatureState, step: _StepEnd, watches: dict[str, asyncio.Task[bool]]
+    ) -> HostDuty | None:
+        """Return None once an entry's service is steady, or else its failed or untested duty.
+
+        Entries with the same route share one of the ``watches``.
+        """
         entry = self._entries[state.name]
         if entry.route not in watches:
             watches[entry.route] = asyncio.create_task(self._becomes_steady(entry, step))
@@ -137,12 +190,10 @@ class FeatureDuties:
             is_steady = await watches[entry.route]
         except ClusterError as error:
             return _duty(state, f"it could not be observed: {error.message}")
-        if not is_steady:
-            detail = f"it never worked for {STEADY_S:g} s without failing again"
-            duty = self._failure(
-                replace(state, level=0, detail=detail, node=await entry.culprit()), step.when
-            )
-        return replace(duty, downtime_s=self._downtimes.longest_s(entry.route, step.since_ns))
+        if is_steady:
+            return None
+        detail = f"it never worked for {STEADY_S:g} s without failing again"
+        return self._failure(replace(state, level=0, detail=detail, node=await entry.culprit()), step.when)
 
     async def _becomes_steady(self, entry: ClientEntry, step: _StepEnd) -> bool:
         async for _since_ns in step.attempts(max(step.left_s, ENTRY_WAIT_S_MIN)):
@@ -162,8 +213,7 @@ class FeatureDuties:
 
     async def _entry_duty(self, before: FeatureState, step: _StepEnd) -> HostDuty | None:
         entry = self._entries[before.name]
-        gone = step.affected if entry.hosts or not entry.follows_writes else step.lost
-        if not entry.can_serve_without(gone, self._cluster.spec):
+        if not self._should_serve(entry, step):
             return None
         left_s = step.left_s
         # If the workload itself has missed the limit, the question that remains is whether the entry recovers at all.
@@ -173,6 +223,7 @@ class FeatureDuties:
             if state.level:
                 label = f"but needs {joined(sorted(set(entry.hosts)))}" if entry.hosts else ""
                 duty = replace(_duty(state, state.detail), state="proved", label=label)
+                self.proved.add(before.name)
                 break
         else:
             duty = self._failure(replace(state, node=await entry.culprit()), step.when)

@@ -18,7 +18,7 @@ from outlast._internal.base.errors import ClusterError
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.drill.faults.losses import takes_only_its_targets
 from outlast._internal.drill.faults.registry import FAULTS
-from outlast._internal.drill.run.entry_downtime import EntryDowntimes
+from outlast._internal.drill.run.entry_downtime import LAST_SERIES_S, EntryDowntimes
 from outlast._internal.drill.run.feature_duties import FeatureDuties
 from outlast._internal.drill.run.overload_monitor import OverloadMonitor
 from outlast._internal.drill.run.unaided import confirmation_s
@@ -32,6 +32,8 @@ from outlast._internal.results.history.features import FeatureKind, FeatureRecor
 from outlast._internal.results.history.history import STEADY_S, FaultRecord
 
 FIRST_PROBE_TIMEOUT_S: Final = 5.0
+_SERIES_UNDER_FAULT_S: Final = LAST_SERIES_S / 2
+"""How long a drill probes a read port that works under a fault. It is short, because it delays the healing."""
 PAUSE_S_MIN: Final = 0.25
 PAUSE_S_MAX: Final = 2.0
 PAUSE_SHARE: Final = 0.2
@@ -119,6 +121,15 @@ class FeatureWatch:
         self._lapses |= self._duties.failed
         return duties
 
+    async def last_duties(self, faults: Sequence[FaultRecord], limit_s: float) -> list[HostDuty]:
+        """At the end of ``touring``, probe the proved entries again. Return the duties of those that now flap."""
+        if self._duties is None or not self._duties.proved:
+            return []
+        attempts = partial(self._attempts, faults=faults)
+        duties = await self._duties.at_end(self._duties.proved, faults, limit_s, attempts)
+        self._lapses |= self._duties.failed
+        return duties
+
     async def observe_during(
         self, cluster: Cluster, fault: FaultRecord, faults: Sequence[FaultRecord]
     ) -> None:
@@ -149,7 +160,8 @@ class FeatureWatch:
                     last_failures[state.name] = state
                 if not downtimes.is_steady(state.name, since_ns, confirmation_s(wait_s)):
                     broken.append(last_failures[state.name])
-            if not broken:
+            is_series_complete = seconds_between(since_ns, now_ns()) >= _SERIES_UNDER_FAULT_S
+            if not states or (is_series_complete and not broken):
                 break
         self._note_lapses(broken, f"for as long as {fault.fault} on {', '.join(fault.targets)} lasted")
 
@@ -181,7 +193,25 @@ class FeatureWatch:
         record = await self._restored(cluster, wanted, faults)
         if record is None:
             return None
+        await self._note_flapping_ports(cluster, record, faults)
         return replace(record, lapses=tuple(self._lapses.values()), trouble=record.trouble or self._trouble)
+
+    async def _note_flapping_ports(
+        self, cluster: Cluster, record: FeatureRecord, faults: Sequence[FaultRecord]
+    ) -> None:
+        """Record a lapse for each read port that has answered one probe after the faults, but does not stay up."""
+        ports = {state.name for state in record.after if state.level and state.kind is FeatureKind.READ_PORT}
+        ports -= self._lapses.keys()
+        if self._duties:
+            ports -= self._duties.proved  # `last_duties` has watched these
+        if not ports or not isinstance(cluster, ShowsFeatures):
+            return
+        watch = FeatureDuties(cluster, record.before)
+        wait_s = self._wait_s(cluster, cluster.features_wait_s)
+        for duty in await watch.at_end(ports, faults, wait_s, partial(self._attempts, faults=faults)):
+            if duty.state == "untested":
+                self._trouble = duty.reason
+        self._lapses |= watch.failed
 
     def _working(self) -> list[FeatureState]:
         return [state for state in self._before.before if state.level] if self._before else []

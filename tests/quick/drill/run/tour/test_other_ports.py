@@ -7,6 +7,7 @@ from toured_cluster import TouredCluster, run_step
 
 from outlast._internal.base.clock import now_ns
 from outlast._internal.drill.run import feature_duties, feature_watch
+from outlast._internal.drill.run.entry_downtime import LAST_SERIES_S
 from outlast._internal.lab.interfaces.features import ClientEntry
 from outlast._internal.postgres.features.entries import entry_state
 from outlast._internal.results.history.features import FeatureKind, duty_of, feature_name
@@ -72,13 +73,46 @@ async def test_a_port_that_starts_to_flap_late_in_a_fault_fails():
     assert len(step.failed) == 1
 
 
-@pytest.mark.parametrize("kind", [FeatureKind.READ_PORT, FeatureKind.DATABASE])
-@pytest.mark.parametrize("away_s", [7, 30])
-async def test_sound_entries_are_proved_while_the_step_waits_anyway(kind, away_s):
+def is_down_every_other_second(at_s, phase_s):
+    return (at_s + phase_s) % 2 < 1
+
+
+@pytest.mark.parametrize("phase_s", [0.2, 0.7, 1.2, 1.7])
+async def test_a_login_that_starts_to_flap_late_in_a_fault_fails(phase_s):
+    cluster = TwelveEntries(
+        FeatureKind.LOGIN, lambda at_s: at_s > 12 and is_down_every_other_second(at_s, phase_s)
+    )
+    step = await run_step(cluster, "loss", on="db3", heal=23)
+    assert len(step.failed) == 1
+
+
+@pytest.mark.parametrize("kind", [FeatureKind.PORT, FeatureKind.DATABASE])
+@pytest.mark.parametrize("phase_s", [0.2, 0.7, 1.2, 1.7])
+async def test_an_entry_that_starts_to_flap_after_the_healing_fails(kind, phase_s):
+    class FlapsAfterHealing(TwelveEntries):
+        async def probe(self, name):
+            has_begun = "undo off db3" in self.times_s and name == self.names[0]
+            is_down = has_begun and is_down_every_other_second(self.seconds(now_ns()), phase_s)
+            return entry_state(kind, name, "closed" if is_down else "")
+
+    step = await run_step(FlapsAfterHealing(kind), "loss", on="db3", heal=7)
+    assert len(step.failed) == 1
+
+
+@pytest.mark.parametrize(
+    ("kind", "away_s", "series"),
+    [
+        (FeatureKind.READ_PORT, 7, 1),
+        (FeatureKind.READ_PORT, 30, 1),
+        (FeatureKind.DATABASE, 7, 1),
+        (FeatureKind.DATABASE, 30, 2),
+    ],
+)
+async def test_sound_entries_cost_only_their_last_series_of_probes(kind, away_s, series):
     without_entries = await run_step(TouredCluster(), "loss", on="db3", heal=away_s)
     step = await run_step(TwelveEntries(kind), "loss", on="db3", heal=away_s)
     assert (step.failed, len(step.proved)) == ({}, len(without_entries.proved) + 12)
-    assert step.took_s == pytest.approx(without_entries.took_s, abs=0.1)
+    assert step.took_s == pytest.approx(without_entries.took_s + series * LAST_SERIES_S, abs=0.1)
 
 
 async def test_a_short_fault_lasts_until_the_steady_period_is_complete():

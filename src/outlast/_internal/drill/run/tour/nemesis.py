@@ -87,6 +87,9 @@ class TourNemesis(TourFaults):
         if step.primary:
             await make_primary(proofs, step.primary)
         await _STEPS[step.kind](proofs)
+        if not proofs.has_culprit and not proofs.has_timed_out:
+            for duty in await self._features.last_duties(self.records, proofs.limit_s):
+                proofs.record(duty)
 
     def finding(self) -> Finding:
         return duties_finding(self.proofs.duties, self._obstacle, self.proofs.overload)
