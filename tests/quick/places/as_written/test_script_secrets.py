@@ -62,9 +62,34 @@ def test_a_traced_script_leaves_no_secret_in_the_log(tmp_path, definition):
 
 
 @pytest.mark.parametrize(
+    "line",
+    [
+        "PGPASSWORD=sunshine",
+        'DB_PASS="${1:-sunshine}"',
+        'psql "host=db1 password=sunshine dbname=app"',
+        "psql postgresql://app:sunshine@db1/app",
+        "notify --password sunshine",
+        "notify --password='sunshine'",
+        "sshpass -p sunshine ssh db2",
+        "ipmitool -U admin -P sunshine power off",
+        "mysql -psunshine",
+        "curl -u admin:sunshine http://db1:8008/reload",
+        "echo app:sunshine | chpasswd",
+    ],
+)
+def test_a_password_that_is_a_plain_word_is_hidden_without_its_name(tmp_path, line):
+    log = "using sunshine for sunshines"
+    assert stored(log, f"#!/bin/bash\n{line}\n", tmp_path) == "using REDACTED for sunshines"
+
+
+@pytest.mark.parametrize(
     "definition",
     [
         "PGPASSWORD=postgres",
+        "notify --password postgres",
+        'echo "wrong password: authentication stops"',
+        "psql --no-password app_user",
+        "psql --password -U app_user",
         "PGPASSWORD= pg_basebackup",
         "CREDS=(app_user Zq05heron)",
         'read name TOKEN <<< "app_user Zq05heron"',

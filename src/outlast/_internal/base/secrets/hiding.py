@@ -24,6 +24,12 @@ Everything after ``headers`` is hidden, because a header of any name can hold a 
 """
 
 
+class StatedSecret(str):
+    """A value that the user has given as a password, so that logs hide it even if it looks like a word."""
+
+    __slots__ = ()
+
+
 def hide(text: str, secrets: Iterable[str] = (), mark: str = HIDDEN) -> str:
     """Return a text with ``mark`` in place of the given secrets, and of all others that can be recognised."""
     return _marked(text, [*find_in_log(text), *find_known(text, secrets)], mark)
@@ -46,9 +52,14 @@ def redacted_log(text: str, secrets: Iterable[str]) -> str:
     """Return log lines with their secrets hidden.
 
     A value in ``secrets`` that is very short or resembles an ordinary word could also match harmless text. It is
-    therefore hidden only where the line marks it as a secret, as in ``password=``.
+    therefore hidden only where the line marks it as a secret, as in ``password=``, unless it is a ``StatedSecret``.
     """
-    return hide(text, (secret for secret in secrets if not is_like_word(secret)))
+    return hide(text, filter(is_hidden_anywhere, secrets))
+
+
+def is_hidden_anywhere(secret: str) -> bool:
+    """Return whether a log hides a secret even where nothing marks it as one."""
+    return isinstance(secret, StatedSecret) or not is_like_word(secret)
 
 
 def redacted_value(value: Any, key: str = "") -> Any:

@@ -7,10 +7,10 @@ import shlex
 from collections.abc import Iterator
 from typing import Final
 
-from outlast._internal.base.secrets import values
+from outlast._internal.base.secrets import commands, values
 from outlast._internal.base.secrets.names import NameKind, mentions_secret, name_kind
 from outlast._internal.base.secrets.search import find_secrets
-from outlast._internal.base.secrets.source import SourceText
+from outlast._internal.base.secrets.source import SecretPlace, SourceText
 
 _QUOTED: Final = r"""'[^']*+'|"(?>(?:\\[\s\S]|[^"\\])*)\""""
 _WORD: Final = rf"""(?>(?:{_QUOTED}|\\.|\$\{{[^}}\n]*+\}}|[^\s'"\\;&|<>()`])+)"""
@@ -33,6 +33,7 @@ _READ: Final = re.compile(
 _PROGRAM: Final = re.compile(r"(?:pg|pcp_|psql|patroni|repmgr|barman)[a-z_-]*|python[\d.]*|sudo|env|exec")
 _MESSAGE: Final = re.compile(r"(?i)\b(?:not?|failed|error|denied|refused|invalid|missing|expired|timed)\b")
 _BARE_ARGUMENT: Final = re.compile(r"""(?m)(?<=[ \t])["']?([A-Za-z\d][\w!#%^*+-]{7,})["']?(?=[\s;&|)]|$)""")
+_AFTER_OPTION: Final = re.compile(r"""\s-(?:\w ?|[\w-]+[ =])["']?(?:[\w.@-]+[:,%])?$|://[^\s/:]+:$""")
 _CHARS_MIN: Final = 4
 
 
@@ -46,7 +47,7 @@ def defined_secrets(path: str, text: str) -> list[str]:
             found += [value, *filter(values.is_like_password, re.split(r"[\s:]", value))]
     source = SourceText(path, text)
     if source.is_script or source.is_environment:
-        found += [place.value for place in find_secrets(source) if values.is_like_password(place.value)]
+        found += [place.value for place in find_secrets(source) if _is_password(source, place)]
     if source.is_script:
         found += bare_secrets(code)
     as_traced = [secret.replace("'", r"'\''") for secret in found]
@@ -54,6 +55,17 @@ def defined_secrets(path: str, text: str) -> list[str]:
     for escaped in (r".", r"[^\w@%+=:./#~-]"):
         as_traced += [re.sub(escaped, r"\\\g<0>", secret) for secret in found]
     return list(dict.fromkeys(found + as_traced))
+
+
+def _is_password(source: SourceText, place: SecretPlace) -> bool:
+    """Return whether a possible secret looks like a password, or is passed to a program as one."""
+    if values.is_like_password(place.value):
+        return True
+    if len(place.value) < _CHARS_MIN or values.is_ordinary(place.value):
+        return False
+    return bool(_AFTER_OPTION.search(source.before(place.start))) or place in commands.in_standard_input(
+        source
+    )
 
 
 def bare_secrets(code: str) -> list[str]:

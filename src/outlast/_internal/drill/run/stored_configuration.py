@@ -12,7 +12,7 @@ from typing import Final
 
 from outlast._internal.base.config.serialise import to_document
 from outlast._internal.base.secrets import redacted, redacted_value, secrets_in
-from outlast._internal.base.secrets.values import is_like_word
+from outlast._internal.base.secrets.hiding import is_hidden_anywhere
 from outlast._internal.lab.clusters.service_registry import service_of
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.configuration import patterns_of
@@ -64,7 +64,7 @@ def known_secrets(cluster: Cluster) -> list[str]:
     passwords = cluster.credentials.passwords
     stated = list(_stated_secrets(json.dumps(to_document(cluster.spec) | {"differences": None})))
     if isinstance(cluster, HasScriptSecrets):
-        stated += [secret for secret in cluster.script_secrets() if not is_like_word(secret)]
+        stated += filter(is_hidden_anywhere, cluster.script_secrets())
     return [secret for secret in (*passwords.values(), *stated) if secret and secret not in passwords]
 
 
