@@ -24,7 +24,7 @@ async def test_nothing_is_read_while_a_commit_waits_for_its_standby(
     """Such a commit may be visible on a standby and not yet on the primary, so that the nodes would seem to differ."""
     postgres.query("ALTER SYSTEM SET synchronous_standby_names = 'nobody'")
     postgres.query("SELECT pg_reload_conf()")
-    monkeypatch.setattr(sql_final_read, "CATCH_UP_TIMEOUT_S", 0.1)
+    monkeypatch.setattr(sql_final_read, "STALLED_S", 0.1)
     cluster = create_autospec(HasServers, instance=True)
     cluster.spec = SimpleNamespace(database="postgres", nodes=())
     cluster.view = AsyncMock(return_value=SimpleNamespace(primary="n1"))
@@ -45,7 +45,9 @@ async def test_nothing_is_read_while_a_commit_waits_for_its_standby(
             cluster.connect.return_value = await psycopg.AsyncConnection.connect(
                 postgres.dsn, autocommit=True
             )
-            with pytest.raises(ClusterError, match="1 commit is still waiting on n1"):
+            with pytest.raises(
+                ClusterError, match="1 commit is still waiting on n1, and no synchronous standby"
+            ):
                 await sql_final_read.SqlFinalRead(cluster, []).read()
         finally:
             postgres.query(f"SELECT pg_terminate_backend({writer.info.backend_pid})")

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import logging
 from collections.abc import Collection, Mapping, Sequence
-from functools import partial
 from typing import Final
 
 import numpy as np
 import psycopg
 
-from outlast._internal.base.clock import now_ns
-from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.errors import ClusterError, StalledError
 from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns, unscaled
 from outlast._internal.base.wording import plural
 from outlast._internal.drill.workloads.traits import write_function
@@ -20,6 +20,7 @@ from outlast._internal.lab.interfaces.base import Cluster, HasServers
 from outlast._internal.lab.interfaces.safety import ConfinesLoad
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.postgres.servers.commits import FLUSHED_WRITE, commits_async
+from outlast._internal.postgres.servers.restricted_functions import allowed_rows
 from outlast._internal.postgres.servers.timeline_marks import with_marked_timeline
 from outlast._internal.postgres.servers.views import Connection, ServerView, server_view, timeline_starts
 from outlast._internal.postgres.workloads.soak_rows import ROWS
@@ -27,9 +28,17 @@ from outlast._internal.postgres.workloads.sql import Audited, SendsSql
 from outlast._internal.results.history.history import NO_TABLE, FinalRead, NodeContent
 from outlast._internal.results.history.op import I64
 
+LOG: Final = logging.getLogger("outlast.run.sql_final_read")
+
 READ_TIMEOUT_S: Final = 60.0
 CATCH_UP_TIMEOUT_S: Final = 60.0
 LAST_LOOK_S: Final = 10.0
+STALLED_S: Final = 60.0
+"""How long blocked commits may show no progress. It is not scaled, because a slow machine still makes some progress.
+
+It covers the default wal_sender_timeout, after which PostgreSQL replaces a dead synchronous standby with the next.
+"""
+_SILENT_WAIT_S: Final = 5.0
 EXCUSED_S: Final = 2.0
 POLL_S: Final = 0.05
 UNPOSITIONED_POLL_S: Final = 1.0
@@ -42,6 +51,9 @@ It is longer than ``POLL_S``, because each attempt must then hash the tables to 
 _WAITING: Final = """
 SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'
 AND coalesce(xact_start, '-infinity') < (SELECT backend_start FROM pg_stat_activity WHERE pid = pg_backend_pid())
+"""
+_SYNC_POSITIONS: Final = """
+SELECT state, write_lsn, flush_lsn, replay_lsn FROM pg_stat_replication WHERE sync_priority > 0 ORDER BY pid
 """
 # The tables of extensions are excluded, because an extension such as repmgr keeps writing to its tables. On an attached
 # cluster, only Outlast's own schema is read.
@@ -111,7 +123,7 @@ class SqlFinalRead:
             raise ClusterError(f"cannot read the data back from {primary}: {error}") from error
         try:
             await wait_for(
-                partial(_waiting_commits, connection, primary),
+                _PendingCommits(connection, primary).describe,
                 self._patience_s,
                 "pending commits to be confirmed by a synchronous standby",
             )
@@ -222,16 +234,37 @@ class SqlFinalRead:
             return (await _hashes(connection, node, 0, self._tables)).table_hashes
 
 
-async def _waiting_commits(connection: Connection, primary: str) -> str:
-    """Describe how many commits are still waiting for a synchronous standby, or return "" if there are none.
+class _PendingCommits:
+    """The commits that wait for a synchronous standby.
 
     Their rows may already be visible on a standby but not yet on the primary, because a transaction counts as
     running until the wait is over (syncrep.c).
     """
-    cursor = await connection.execute(_WAITING)
-    row = await cursor.fetchone()
-    waiting = 0 if row is None else row[0]
-    return f"{plural(waiting, 'commit is', 'commits are')} still waiting on {primary}" if waiting else ""
+
+    def __init__(self, connection: Connection, primary: str) -> None:
+        self._connection = connection
+        self._primary = primary
+        self._progress: object = None
+        self._progressed_ns = now_ns()
+        self._has_warned = False
+
+    async def describe(self) -> str:
+        """Describe how many still wait, or return "". Raises StalledError if neither they nor a standby advance."""
+        row = await (await self._connection.execute(_WAITING)).fetchone()
+        if row is None or not row[0]:
+            return ""
+        waiting = f"{plural(row[0], 'commit is', 'commits are')} still waiting on {self._primary}"
+        progress = (row[0], await allowed_rows(self._connection, _SYNC_POSITIONS))
+        if progress != self._progress:
+            self._progress = progress
+            self._progressed_ns = now_ns()
+        stalled_s = seconds_between(self._progressed_ns, now_ns())
+        if stalled_s > STALLED_S:
+            raise StalledError(f"{waiting}, and no synchronous standby has made progress for {STALLED_S:g} s")
+        if stalled_s > _SILENT_WAIT_S and not self._has_warned:
+            LOG.warning("note: %s, so the final read waits for a synchronous standby", waiting)
+            self._has_warned = True
+        return waiting
 
 
 async def values_of(connection: Connection, query: str) -> I64:
