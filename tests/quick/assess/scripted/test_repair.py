@@ -23,7 +23,7 @@ def repair(assess, monkeypatch):
         numbers = "".join(str(LineSpan.from_key(key).line) for key in settings)
         return replace(spec, postgresql=replace(spec.postgresql, parameters={"edited.lines": numbers}))
 
-    async def run(rejoins, known=(), reservation="", **changes):
+    async def run(rejoins, known=(), reservation="", untried=(), **changes):
         suspects = [
             Hypothesis(
                 lines=(SuspectLine("db2", "db2.conf", number),),
@@ -36,7 +36,7 @@ def repair(assess, monkeypatch):
             for number in range(1, 9)
         ]
         patroni = type(system("patroni"))
-        monkeypatch.setattr(patroni, "hypotheses", lambda *_: suspects)
+        monkeypatch.setattr(patroni, "hypotheses", lambda *_: [*untried, *suspects])
         monkeypatch.setattr(patroni, "remedies", lambda *_: [Remedy(edit_of(number), "") for number in known])
         monkeypatch.setattr(patroni, "remedied_spec", remedied)
         runs = []
@@ -81,6 +81,18 @@ async def test_without_a_cure_nothing_is_recommended_or_blamed(repair):
     (finding,) = result.findings
     assert (result.recommendation, finding.remedy, finding.suspects) == (None, None, ())
     assert "It remained with 8 edits" in finding.no_remedy
+
+
+@pytest.mark.parametrize(
+    ("refusal", "reason"),
+    [("it may hold a secret", "it may hold a secret"), ("", "Outlast knows no other version")],
+)
+async def test_a_named_line_that_was_not_edited_is_reported_with_the_reason(repair, refusal, reason):
+    named = Hypothesis(lines=(SuspectLine("db2", "hook.sh", 12),), is_named=True, refusal=refusal)
+    result, _ = await repair(lambda _edits: False, untried=[named])
+    (finding,) = result.findings
+    assert [suspect.place for suspect in finding.suspects] == ["hook.sh:12"]
+    assert f"None of them changed hook.sh:12, because {reason}" in finding.no_remedy
 
 
 async def test_a_failure_that_does_not_recur_proves_no_line(repair):

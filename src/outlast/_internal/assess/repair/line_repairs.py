@@ -160,7 +160,33 @@ class LineRepairs:
                 actions = [f"{edit.action} at {edit.lines[0].place}" for edit in cure.edits]
             return f"The failure was gone after {joined(actions)}. The choice is yours, because {cure.reservation}."
         count = len({str(edit.settings) for edit in self._refuted_for(finding)})
-        return f"It remained with {plural(count, 'edit')} of suspect lines." if count and not cure else ""
+        if cure or not count:
+            return ""
+        return " ".join(
+            [f"It remained with {plural(count, 'edit')} of suspect lines.", *self._describe_unedited(finding)]
+        )
+
+    def _describe_unedited(self, finding: Confirmed) -> list[str]:
+        """Return sentences about the named lines that none of the refuted edits has changed."""
+        edited = {line.place for edit in self._refuted_for(finding) for line in edit.lines}
+        places_by_reason: dict[str, list[str]] = {}
+        for place in dict.fromkeys(line.place for line in self.list_suspects(finding)):
+            if place not in edited:
+                places_by_reason.setdefault(self._reason_for_no_edit(finding, place), []).append(place)
+        return [
+            f"None of them changed {joined(places)}, because {reason}."
+            for reason, places in places_by_reason.items()
+        ]
+
+    def _reason_for_no_edit(self, finding: Confirmed, place: str) -> str:
+        reason = "Outlast knows no other version to try"
+        for hypothesis in self.hypotheses.look_up(finding):
+            if all(line.place != place for line in hypothesis.lines):
+                continue
+            if hypothesis.settings:
+                return "the search ended without a clear result for that edit"
+            reason = hypothesis.refusal or reason
+        return reason
 
 
 def _signature(finding: Confirmed) -> Hashable:

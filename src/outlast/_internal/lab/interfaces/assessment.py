@@ -134,6 +134,7 @@ class Hypothesis:
         is_named: Whether a report names the line although no run has proved it.
         is_quoted: Whether a log, a trace or the review points at the line itself.
         batch: Hypotheses with the same value may be tried in one run. With "", it runs alone.
+        refusal: Why no edit of the line may be tried, or "".
     """
 
     lines: tuple[SuspectLine, ...]
@@ -143,6 +144,7 @@ class Hypothesis:
     is_named: bool = False
     is_quoted: bool = False
     batch: str = ""
+    refusal: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -161,6 +161,7 @@ def _form_hypothesis(candidate: CandidateEdit, scale: EvidenceScale, clues: Clue
         is_named=is_named,
         is_quoted=is_quoted and _may_need_another_value(candidate),
         batch=_choose_batch(candidate, is_quoted=is_quoted),
+        refusal=refusal or "",
     )
 
 
