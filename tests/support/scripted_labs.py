@@ -49,6 +49,11 @@ class Happening:
     stalled: bool = False
 
 
+def loses_without_sync(drill: DrillSpec, spec: ClusterSpec) -> Happening:
+    """A script in which the partition loses writes, unless replication is synchronous."""
+    return Happening(lost=5 if drill.name == "partition" and spec.sync == "off" else 0)
+
+
 def _check(name: str, holds: bool, value: Any, limit: Any, **more: Any) -> CheckResult:
     return CheckResult(
         name, Verdict.PASS if holds else Verdict.FAIL, f"{name}: {value}", value, limit, **more

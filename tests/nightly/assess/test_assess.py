@@ -89,9 +89,8 @@ def test_asynchronous_patroni_without_a_watchdog_gets_two_verified_remedies(tmp_
         assert any(one["remedy"] and one["remedy"]["verified"] for one in confirmed(done.json, kind)), (
             done.err
         )
-    assert (
-        outlast(*shlex.split(confirmed(done.json, "two_writers")[0]["replay"])[1:], timeout_s=200).code == 1
-    )
+    replay = shlex.split(confirmed(done.json, "two_writers")[0]["replay"])
+    assert outlast(*replay[1:], "--exitfirst", timeout_s=200).code == 1
 
 
 @pytest.mark.slow

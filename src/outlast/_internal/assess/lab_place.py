@@ -33,6 +33,9 @@ OVERHEAD_S: Final = 12.0
 class LabPlace(AssessedPlace):
     """Runs each drill in a lab, on this machine or on a Dask cluster.
 
+    Args:
+        assess_only: Returns the user's command for one failure and a seed. It is None if there is no such command.
+
     Attributes:
         executor_for: Creates the executor, given the directory for the runs. Until it is set, the place can only plan.
     """
@@ -41,7 +44,8 @@ class LabPlace(AssessedPlace):
     explores = True
     has_labs = True
 
-    def __init__(self) -> None:
+    def __init__(self, assess_only: Callable[[str, int], str] | None = None) -> None:
+        self._assess_only = assess_only
         self.executor_for: Callable[[Path], Executor] | None = None
         self._listed: list[tuple[ClusterSpec, Sequence[FailureMode]]] = []
         self._packed: dict[str, list[str]] = {}
@@ -60,7 +64,10 @@ class LabPlace(AssessedPlace):
         return OVERHEAD_S + system(spec.system).extra_start_s
 
     def replay(self, failure: str, seed: int, *, file: str, has_fix: bool) -> str:
-        return shlex.join(["outlast", "drill", file, "--seed", str(seed)]) if file else ""
+        """Prefer the user's own command, which still works once the stored drill is gone, as after a CI job."""
+        if self._assess_only and not has_fix:
+            return self._assess_only(failure, seed)
+        return drill_command(file, seed)
 
     @cached_property
     def store(self) -> Path:
@@ -121,6 +128,11 @@ class LabPlace(AssessedPlace):
     async def leave(self) -> None:
         """Delete the copies of the user's files."""
         self._archives.close()
+
+
+def drill_command(file: str, seed: int) -> str:
+    """Return the command that runs a stored drill, or "" if its file has not been written."""
+    return shlex.join(["outlast", "drill", file, "--seed", str(seed)]) if file else ""
 
 
 def on_free_ports(spec: ClusterSpec) -> ClusterSpec:

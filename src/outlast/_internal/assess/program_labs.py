@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Final
 
-from outlast._internal.assess.lab_place import LabPlace, on_free_ports
+from outlast._internal.assess.lab_place import LabPlace, drill_command, on_free_ports
 from outlast._internal.assess.local_labs import LocalLabs
 from outlast._internal.assess.place import PlacedRun
 from outlast._internal.assess.program import (
@@ -19,7 +19,6 @@ from outlast._internal.assess.program import (
 from outlast._internal.base.config import ClusterSpec
 from outlast._internal.base.config.writing import written_drill
 from outlast._internal.base.private_files import write_private
-from outlast._internal.base.secrets import secrets_in
 from outlast._internal.experiments.campaigns.outcome import RunEnd
 from outlast._internal.lab.interfaces.assessment import AssessedProgram, FailureMode
 from outlast._internal.results.history.assessment import UntestedItem
@@ -35,17 +34,16 @@ class ProgramLabs(LabPlace):
     """Runs the user's program through the failures that a client notices.
 
     Each run gets a new lab, because the program may leave anything behind in one.
-
-    Args:
-        assess_only: Returns the command that assesses one failure. It is offered if the stored drill lacks a secret.
     """
 
     tries_fixes = False
     explores = False
 
-    def __init__(self, program: AssessedProgram, assess_only: Callable[[str], str] | None = None) -> None:
-        super().__init__()
-        self._program, self._assess_only = program, assess_only
+    def __init__(
+        self, program: AssessedProgram, assess_only: Callable[[str, int], str] | None = None
+    ) -> None:
+        super().__init__(assess_only)
+        self._program = program
         self._control: asyncio.Task[RunEnd] | None = None
         self._checked: asyncio.Task[RunEnd] | None = None
 
@@ -69,10 +67,9 @@ class ProgramLabs(LabPlace):
         return max(1, super().capacity - self._has_control_beside)
 
     def replay(self, failure: str, seed: int, *, file: str, has_fix: bool) -> str:
-        loads = self._program.failures[0].mode.drill.workload.values()
-        if self._assess_only and any(secrets_in(dict(load.params)) for load in loads):
-            return self._assess_only(failure)
-        command = super().replay(failure, seed, file=file, has_fix=has_fix)
+        if self._assess_only:
+            return self._assess_only(failure, seed)
+        command = drill_command(file, seed)
         return command and f"{command} {shlex.join(self._control_option)}"
 
     async def run(self, run: PlacedRun) -> RunEnd:

@@ -24,6 +24,7 @@ from outlast._internal.assess.record import FinishedRun
 from outlast._internal.assess.schedule import list_wanted_runs
 from outlast._internal.assess.settling import settled_review
 from outlast._internal.assess.trials import Settings, Trial, TrialIndex
+from outlast._internal.assess.unfinished import DID_NOT_FINISH, ENDED_BEFORE_IT
 from outlast._internal.assess.verdict import judge_assessment
 from outlast._internal.base.clock import timestamp
 from outlast._internal.base.config import ClusterSpec, load_cluster
@@ -198,7 +199,7 @@ class AssessmentState:
     def _cut_short(self, ended: result.Ended) -> str:
         if self.stop and not isinstance(self.stop, AwaitsOperatorError):
             return "the cluster did not become healthy again"
-        return "the assessment did not finish" if ended == "interrupted" else ""
+        return DID_NOT_FINISH if ended == "interrupted" else ""
 
     def _recommendation(self, proposal: FixProposal) -> TriedRemedy | None:
         """Return the recommended change of settings, or None.
@@ -241,7 +242,7 @@ def _before_simulation(plan: RunnablePlan) -> list[UntestedItem]:
     if not plan.place.explores:
         return []
     if plan.simulates:
-        reason = "the assessment ended before it"
+        reason = ENDED_BEFORE_IT
     elif plan.request.simulate:
         reason = f"{plan.selection.option} turns the simulation off"
     else:

@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
-from scripted_labs import ScriptedLabs
+from scripted_labs import ScriptedLabs, loses_without_sync
 
 from outlast._internal.assess import budget
 from outlast._internal.assess.objectives import read_objectives
 from outlast._internal.assess.plan import plan_of
-from outlast._internal.assess.request import AssessmentRequest
+from outlast._internal.assess.planning import planner
+from outlast._internal.assess.request import AssessmentRequest, StartForecast
 from outlast._internal.assess.runner import PlanRunner
 from outlast._internal.base.config import ClusterSpec, load_cluster
 from outlast._internal.base.config.loader import stored_drill
@@ -86,3 +88,19 @@ def assess(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Awa
         return await PlanRunner(plan, progress).run()
 
     return run
+
+
+@pytest.fixture
+def labs(assess, monkeypatch, tmp_path):
+    """Make the real command run scripted labs."""
+    scripted = ScriptedLabs(loses_without_sync)
+
+    async def forecast_start(*_, **_options):
+        return StartForecast()
+
+    monkeypatch.setattr(planner, "local_labs", lambda *_: contextlib.nullcontext(lambda _stores: scripted))
+    monkeypatch.setattr(planner, "forecast_start", forecast_start)
+    monkeypatch.chdir(tmp_path)
+    Path("rows.sql").write_text("SELECT 1;")
+    Path("lab.yaml").write_text("system: patroni\nprofile: fast\nsync: 'off'\ndata: rows.sql\n")
+    return scripted

@@ -1,24 +1,18 @@
 """What a run has shown survives a kill, and the next command goes on from it."""
 
-import contextlib
+import shutil
 import time
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 from program import outlast_in_process
-from scripted_labs import Happening, ScriptedLabs
+from scripted_labs import Happening, ScriptedLabs, loses_without_sync
 
 import outlast
-from outlast._internal.assess.planning import planner
 from outlast._internal.assess.record import open_journal
-from outlast._internal.assess.request import StartForecast
 from outlast._internal.assess.resuming.project import ProjectSnapshot, find_change
 from outlast._internal.results.history.assessment_store import in_use, load_assessment
-
-
-def loses_without_sync(drill, spec):
-    return Happening(lost=5 if drill.name == "partition" and spec.sync == "off" else 0)
 
 
 def names(labs):
@@ -26,22 +20,6 @@ def names(labs):
     ran = [drill.name for drill, _ in labs.runs]
     labs.runs.clear()
     return ran
-
-
-@pytest.fixture
-def labs(assess, monkeypatch, tmp_path):
-    """Make the real command run scripted labs."""
-    scripted = ScriptedLabs(loses_without_sync)
-
-    async def forecast_start(*_, **_options):
-        return StartForecast()
-
-    monkeypatch.setattr(planner, "local_labs", lambda *_: contextlib.nullcontext(lambda _stores: scripted))
-    monkeypatch.setattr(planner, "forecast_start", forecast_start)
-    monkeypatch.chdir(tmp_path)
-    Path("rows.sql").write_text("SELECT 1;")
-    Path("lab.yaml").write_text("system: patroni\nprofile: fast\nsync: 'off'\ndata: rows.sql\n")
-    return scripted
 
 
 def command(*options):
@@ -82,6 +60,24 @@ def test_exitfirst_stops_without_a_fix_and_resume_finishes_the_work(labs):
     assert names(labs)[:2] == ["manager", "blip"]
     assert resumed["store"] == first["store"] and resumed["recommendation"]["verified"]
     assert resumed["replay"] == first["replay"].replace(" --exitfirst", "")
+
+
+def test_report_tells_a_running_assessment_from_an_interrupted_one(labs):
+    reports, killed = [], Path("killed")
+
+    def report_meanwhile(drill, _spec):
+        if drill.name == "manager":
+            reports.append(outlast_in_process("report", "last", "--json"))
+            shutil.copytree(reports[0].json["store"], killed)
+        return Happening()
+
+    labs.script = report_meanwhile
+    command()
+
+    (running,) = reports
+    assert running.json["ended"] == "running" and "still running" in running.err
+    assert "interrupted" not in running.out
+    assert "was interrupted" in outlast_in_process("report", str(killed)).out
 
 
 def test_resume_refuses_other_inputs(labs, monkeypatch):

@@ -137,8 +137,10 @@ class AssessArguments:
             only=self.only, accepted=self.accept, skipped=self.skip, exits_first=self.exitfirst
         )
 
-    def replay_only(self, failure: str) -> str:
-        return replace(self.typed or self, only=(failure,), accept=()).replay()
+    def replay_only(self, failure: str, seed: int) -> str:
+        """Return the command line that assesses one failure, and starts with the run that had ``seed``."""
+        narrowed = (self.typed or self).with_only((failure,))
+        return replace(narrowed, seed=seed, skip=(), exitfirst=False).replay()
 
 
 def _duration(seconds: float | None) -> str:

@@ -121,7 +121,7 @@ class Planner:
             place = ProgramLabs(program, arguments.replay_only)
         else:
             subject, review = await read_cluster(arguments, self._listener)
-            place = LabPlace()
+            place = LabPlace(arguments.replay_only)
             program = None
         spec = spec_to_run(subject.spec)
         check_spec(spec)

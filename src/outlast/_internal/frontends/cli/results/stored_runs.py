@@ -8,19 +8,19 @@ from typing import Final
 
 import click
 
+from outlast._internal.assess.unfinished import load_current_assessment
 from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import ConfigError, HistoryError
 from outlast._internal.drill.run.lookup import directory_with, find_run, resolve_last
 from outlast._internal.frontends.cli.console import ERR, OUT
 from outlast._internal.frontends.cli.options import json_option, junit_option
-from outlast._internal.frontends.cli.output import EXIT_CODES, print_json
+from outlast._internal.frontends.cli.output import EXIT_CODES, print_json, warn
 from outlast._internal.frontends.cli.report_files import check_overwrites, write_junit
 from outlast._internal.frontends.cli.results.assessments import show_assessment
 from outlast._internal.frontends.cli.results.unfinished import report_unfinished
 from outlast._internal.lab.hosts.state import run_folder
 from outlast._internal.results.checkers.base import worst
 from outlast._internal.results.history.assessment_store import FILE as ASSESSMENT_FILE
-from outlast._internal.results.history.assessment_store import load_assessment
 from outlast._internal.results.history.campaigns import FILE as CAMPAIGN_FILE
 from outlast._internal.results.history.campaigns import CampaignStore
 from outlast._internal.results.history.live import FILE as LIVE_FILE
@@ -127,8 +127,11 @@ def report(stores: Sequence[str], html_file: str | None, as_json: bool, junit_fi
                 f"{store} is an assessment, which cannot be compared",
                 hint="run 'outlast report' on the assessment separately",
             )
+        assessment = load_current_assessment(folder)
+        if assessment.ended == "running":
+            warn("this assessment is still running; these are its results so far")
         return show_assessment(
-            load_assessment(folder),
+            assessment,
             html_file=html_file,
             junit_file=junit_file,
             as_json=as_json,
