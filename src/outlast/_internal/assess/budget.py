@@ -46,11 +46,11 @@ class TimeBudget:
         return min(total_s - wind_down_s, self.deadline_s) - self.elapsed_s
 
     def described(self) -> str:
+        """Return the time so far, and the limit if it is strict. Overtime says nothing about the work that is left."""
         elapsed = f"{clock_time(self.elapsed_s)} elapsed"
-        if math.isinf(self.limit_s):
+        if math.isinf(self.limit_s) or self.elapsed_s > self.limit_s or self.may_run_over():
             return elapsed
-        left_s = max(0.0, min(self._total_s, self.deadline_s) - self.elapsed_s)
-        return f"{elapsed}, at most {clock_time(left_s)} left"
+        return f"{elapsed} of a budget of {clock_time(self.limit_s)}"
 
 
 def clock_time(seconds: float) -> str:

@@ -1,18 +1,23 @@
-"""The rows of an assessment's live progress table. Each row shows the state of the drill for one failure."""
+"""An assessment's progress: a row for the drill of each failure, and a count with an estimate of the rest."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from statistics import fmean
 from typing import Final, Literal
 
 from outlast._internal.assess.cases import FailureCase, settings_text
 from outlast._internal.assess.schedule import Estimates
 from outlast._internal.assess.trials import Trial
 from outlast._internal.base.clock import now_ns, seconds_between
+from outlast._internal.base.wording import plural
 from outlast._internal.results.history.assessment import FindingKind
 
 _WORDS: Final = {FindingKind.NEEDLESS_FAILOVER: "needless demotion"}
+
+RowState = Literal["queued", "running", "passed", "found", "unknown"]
+RowGroup = Literal["original", "fix", "simulation"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,13 +26,19 @@ class TrialStatus:
 
     Attributes:
         text: The state as it is shown to the user.
-        left_s: The estimated remaining time, or None if this row's drill is not running.
+        elapsed_s: For how long the row's drill has been running, or None if it is not.
+        left_s: The time that the row's queued or running drill is expected to need still.
+        group: Whether the drill tests the user's configuration, a fix, or a proposal of the simulation.
+        has_run: Whether a run has ended. That stays true during a repeat.
     """
 
     label: str
-    state: Literal["queued", "running", "passed", "found", "unknown"]
+    state: RowState
     text: str
-    left_s: float | None = None
+    elapsed_s: float | None = None
+    left_s: float = 0.0
+    group: RowGroup = "original"
+    has_run: bool = False
 
 
 def label_of(trial: Trial) -> str:
@@ -41,18 +52,71 @@ def statuses(cases: Sequence[FailureCase], estimates: Estimates) -> Iterator[Tri
     A drill that the simulation proposed gets no row while it is still queued.
     """
     for case in cases:
-        trial = case.first
-        label = f"With the fix: {trial.experiment.title}" if trial.settings else trial.experiment.title
-        if trial.is_running:
-            left_s = estimates.of(trial.experiment) - seconds_between(trial.started_ns, now_ns())
-            yield TrialStatus(label, "running", trial.experiment.place.phase(trial.file), max(0.0, left_s))
-        elif kinds := dict.fromkeys(kind for outcome in trial.outcomes for kind in outcome.found):
-            yield TrialStatus(
-                label, "found", ", ".join(_WORDS.get(kind, kind.replace("_", " ")) for kind in kinds)
-            )
-        elif trial.is_complete:
-            yield TrialStatus(label, "passed", "passed")
-        elif trial.outcomes:
-            yield TrialStatus(label, "unknown", "no verdict")
-        elif case.suspicion is None:
-            yield TrialStatus(label, "queued", "queued")
+        if case.suspicion is None or case.first.is_running or case.first.outcomes:
+            yield _status_of(case, estimates)
+
+
+def _status_of(case: FailureCase, estimates: Estimates) -> TrialStatus:
+    trial = case.first
+    state, text = _state_of(trial)
+    elapsed_s = None
+    left_s = 0.0
+    if state == "queued":
+        left_s = estimates.of_trial(trial)
+    elif state == "running":
+        elapsed_s = seconds_between(trial.started_ns, now_ns())
+        left_s = max(0.0, estimates.of_trial(trial) - elapsed_s)
+    label = f"With the fix: {trial.experiment.title}" if trial.settings else trial.experiment.title
+    return TrialStatus(label, state, text, elapsed_s, left_s, _group_of(case), has_run=bool(trial.outcomes))
+
+
+def _state_of(trial: Trial) -> tuple[RowState, str]:
+    if trial.is_running:
+        return "running", trial.experiment.place.phase(trial.file)
+    kinds = dict.fromkeys(kind for outcome in trial.outcomes for kind in outcome.found)
+    if kinds:
+        return "found", ", ".join(_WORDS.get(kind, kind.replace("_", " ")) for kind in kinds)
+    if trial.is_complete:
+        return "passed", "passed"
+    if trial.outcomes:
+        return "unknown", "no verdict"
+    return "queued", "queued"
+
+
+def _group_of(case: FailureCase) -> RowGroup:
+    if case.suspicion is not None:
+        return "simulation"
+    return "fix" if case.first.settings else "original"
+
+
+class ProgressMeter:
+    """Counts the failures that are tested, and estimates the time for the others.
+
+    The number of labs follows the machine's load, so the estimate uses the mean of the numbers that it has seen.
+    """
+
+    def __init__(self) -> None:
+        self._running_counts: list[int] = []
+
+    def describe(self, rows: Sequence[TrialStatus]) -> str:
+        """Return a line about the user's configuration or, once all of that is tested, about the fix."""
+        if running := sum(row.state == "running" for row in rows):
+            self._running_counts.append(running)
+        original = [row for row in rows if row.group == "original"]
+        with_fix = [row for row in rows if row.group == "fix"]
+        if with_fix and all(row.has_run for row in original):
+            return f"{_count(with_fix)} with the fix{self._estimate(with_fix)}"
+        if not any(row.has_run for row in original):
+            return _count(original)  # nothing shows this machine's speed yet
+        return _count(original) + self._estimate(original)
+
+    def _estimate(self, rows: Sequence[TrialStatus]) -> str:
+        if all(row.has_run for row in rows) or not self._running_counts:
+            return ""
+        times_s = [row.left_s for row in rows]
+        left_s = max(sum(times_s) / fmean(self._running_counts), *times_s)
+        return f", the rest in about {max(1, round(left_s / 60))} min"
+
+
+def _count(rows: Sequence[TrialStatus]) -> str:
+    return f"{sum(row.has_run for row in rows)} of {plural(len(rows), 'failure')} tested"

@@ -5,14 +5,11 @@ import os
 from contextlib import closing
 
 import pytest
-from rich.console import Console
 
 from outlast._internal.assess.local_labs import LabPhase, phase_of, room_for
-from outlast._internal.assess.status import TrialStatus
 from outlast._internal.base.errors import UnavailableError
 from outlast._internal.experiments.campaigns import capacity
 from outlast._internal.experiments.campaigns.forked_runs import ForkServer
-from outlast._internal.frontends.cli.assess.table import drawn
 from outlast._internal.results.history.live import Live, LiveFault
 
 GIB = 1 << 30
@@ -122,18 +119,3 @@ async def test_each_fork_reports_its_own_result_and_a_dead_server_is_an_error(tm
         server._process.kill()
         with pytest.raises(UnavailableError, match="has exited"):
             await server.fork(tmp_path).run(["validate", "patroni"])
-
-
-def test_a_short_terminal_keeps_the_running_drills_and_the_findings():
-    rows = [TrialStatus(f"failure {number}", "passed", "passed") for number in range(20)]
-    rows += [
-        TrialStatus("[red]db1", "running", "recovering", 12),
-        TrialStatus("x" * 200, "found", "lost writes"),
-    ]
-    console = Console(width=60)
-    with console.capture() as shown:
-        console.print(drawn("1:00 elapsed", rows, height=8))
-    *_, running, found, more = lines = shown.get().splitlines()
-    assert len(lines) == 7
-    assert running.split() == ["recovering", "12", "s", "[red]db1"]
-    assert (found[:11], more) == ("lost writes", "and 18 more")

@@ -11,9 +11,10 @@ from rich.console import Group
 from rich.live import Live
 from rich.table import Column, Table
 
+from outlast._internal.assess.budget import clock_time
 from outlast._internal.assess.report.headline import early_verdict, print_early_verdict
 from outlast._internal.assess.runner import PlanRunner
-from outlast._internal.assess.status import TrialStatus
+from outlast._internal.assess.status import ProgressMeter, TrialStatus
 from outlast._internal.frontends.cli.console import ERR, OUT
 from outlast._internal.frontends.cli.output import MANNER
 from outlast._internal.lab.interfaces.wait import stop_polling
@@ -23,6 +24,9 @@ from outlast._internal.results.report.literal import literal_text
 _STYLES: Final = {"running": "cyan", "found": "red", "unknown": "yellow", "passed": "green", "queued": "dim"}
 """The style of each state. If the terminal is too short for all rows, the states listed first here are kept."""
 _REFRESH_S: Final = 1.0
+_LOG_EVERY_S: Final = 30.0
+_OTHER_LINES: Final = 5
+"""The lines besides the rows: two above the table, its header, the count of hidden rows, and the cursor's."""
 
 
 class AssessProgress:
@@ -30,6 +34,7 @@ class AssessProgress:
 
     def __init__(self) -> None:
         self._live: Live | None = None
+        self._meter = ProgressMeter()
 
     def __call__(self, message: str) -> None:
         if self._live is None:
@@ -47,44 +52,53 @@ class AssessProgress:
 
     @contextlib.asynccontextmanager
     async def table(self, runner: PlanRunner) -> AsyncIterator[None]:
-        """On a terminal, show the table during a ``with`` block, and stop printing the progress messages."""
-        if MANNER.quiet or MANNER.as_json or not ERR.is_interactive:
-            yield
-            return
+        """Show the progress during a ``with`` block.
 
-        async def refresh(live: Live) -> None:
-            while True:
-                live.update(drawn(runner.headline(), runner.statuses(), ERR.height), refresh=True)
-                await asyncio.sleep(_REFRESH_S)
-
-        with Live(console=ERR, auto_refresh=False, transient=True, redirect_stdout=False) as live:
-            self._live = live
-            task = asyncio.create_task(refresh(live))
+        On a terminal, the table replaces the progress messages. Elsewhere, a count joins them from time to time.
+        """
+        with contextlib.ExitStack() as display:
+            if MANNER.quiet or MANNER.as_json or not ERR.is_interactive:
+                task = asyncio.create_task(self._log_counts(runner))
+            else:
+                live = Live(console=ERR, auto_refresh=False, transient=True, redirect_stdout=False)
+                self._live = display.enter_context(live)
+                task = asyncio.create_task(self._refresh(runner, live))
             try:
                 yield
             finally:
                 await stop_polling(task)
 
+    async def _refresh(self, runner: PlanRunner, live: Live) -> None:
+        while True:
+            rows = runner.statuses()
+            live.update(drawn(runner.headline(), self._meter.describe(rows), rows, ERR.height), refresh=True)
+            await asyncio.sleep(_REFRESH_S)
 
-def _time_left(row: TrialStatus) -> str:
-    if row.left_s is None:
-        return ""
-    return f"{row.left_s:.0f} s" if row.left_s >= 1 else "late"
+    async def _log_counts(self, runner: PlanRunner) -> None:
+        """Log the count and the estimate, unless they are the same as last time."""
+        logged = ""
+        while True:
+            await asyncio.sleep(_LOG_EVERY_S)
+            count = self._meter.describe(runner.statuses())
+            if count != logged:
+                self(count)
+                logged = count
 
 
-def drawn(headline: str, rows: Sequence[TrialStatus], height: int) -> Group:
+def drawn(headline: str, count: str, rows: Sequence[TrialStatus], height: int) -> Group:
     """Render the table, and omit rows as needed to fit a terminal of ``height`` lines."""
-    kept = sorted(rows, key=lambda row: list(_STYLES).index(row.state))[: max(1, height - 4)]
+    by_importance = sorted(range(len(rows)), key=lambda index: list(_STYLES).index(rows[index].state))
+    kept = [rows[index] for index in sorted(by_importance[: max(1, height - _OTHER_LINES)])]
     table = Table(
         Column("State", no_wrap=True, min_width=14, max_width=24),
-        Column("Left", no_wrap=True, justify="right", min_width=5),
+        Column("Time", no_wrap=True, justify="right", min_width=5),
         Column("Failure", no_wrap=True, ratio=1),
         box=None,
         pad_edge=False,
         expand=True,
     )
-    for row in rows:
-        if row in kept:
-            table.add_row(row.text, _time_left(row), literal_text(row.label), style=_STYLES[row.state])
+    for row in kept:
+        elapsed = "" if row.elapsed_s is None else clock_time(row.elapsed_s)
+        table.add_row(row.text, elapsed, literal_text(row.label), style=_STYLES[row.state])
     hidden = [f"and {len(rows) - len(kept)} more"] if len(rows) > len(kept) else []
-    return Group(literal_text(f"assess: {headline}"), table, *hidden)
+    return Group(literal_text(f"assess: {headline}"), literal_text(count), table, *hidden)
