@@ -9,7 +9,7 @@ inputs:
       and otherwise `suite failover --profile fast`
     default: ""
   reports:
-    description: Folder for the verdicts as JUnit and the reports as pages, kept as an artifact
+    description: Directory for the verdicts, the report's page and the patch, kept as an artifact
     default: outlast-reports
   artifact:
     description: Name of the artifact; by default, the folder's name with a random suffix, so that it is unique in a matrix
@@ -75,7 +75,7 @@ runs:
       env: {WORDS: "${{ inputs.run }}", REPORTS: "${{ inputs.reports }}"}
       run: |
         mkdir -p "$REPORTS"
-        rm -f "$REPORTS"/verdicts.{md,txt,xml}
+        rm -f "$REPORTS"/{verdicts.{md,txt,xml,sarif},report.html,fix.patch}
         if [[ $WORDS != *[![:space:]]* ]]; then
           WORDS="suite failover --profile fast"
           if [[ -e outlast.yaml || -e outlast.yml ]]; then WORDS=assess; fi
@@ -107,6 +107,7 @@ runs:
         head -c 1000000 "$REPORTS/verdicts.md" >> "$GITHUB_STEP_SUMMARY" # GitHub drops a summary above 1 MiB
         shopt -s nullglob
         for run in "$OUTLAST_STATE"/runs/*/; do
+          if cmp -s "$run/report.html" "$REPORTS/report.html"; then continue; fi # the assessment has copied its page
           outlast report "$run" --html "$REPORTS/$(basename "$run").html" || true
         done
         outlast down --all

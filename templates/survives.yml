@@ -62,7 +62,7 @@ survives:
     - export PATH="$OUTLAST_CI_VENV/commands:$PATH"
     - |
       mkdir -p outlast-reports
-      rm -f outlast-reports/verdicts.{md,txt,xml}
+      rm -f outlast-reports/{verdicts.{md,txt,xml,sarif},report.html,fix.patch}
       if [[ $OUTLAST_CI_RUN != *[![:space:]]* ]]; then
         OUTLAST_CI_RUN="suite failover --profile fast"
         if [[ -e outlast.yaml || -e outlast.yml ]]; then OUTLAST_CI_RUN=assess; fi
@@ -91,6 +91,7 @@ survives:
       fi
       shopt -s nullglob
       for run in "$OUTLAST_STATE"/runs/*/; do
+        if cmp -s "$run/report.html" outlast-reports/report.html; then continue; fi # the assessment has copied its page
         outlast report "$run" --html "outlast-reports/$(basename "$run").html" || true
       done
       outlast down --all

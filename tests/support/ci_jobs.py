@@ -44,7 +44,7 @@ class PipelineJob:
         if self.machine:
             subprocess.run(["chown", "-R", f"{UID}:{UID}", self.directory], check=True)
         assert self.shell(f"git init --quiet\n{commands}rm -rf ../outlast", {}) == 0
-        (path,) = re.findall(r"uses: \./(\S+)", GUIDE.read_text())
+        (path,) = set(re.findall(r"uses: \./(\S+)", GUIDE.read_text()))
         self.source = self.project / path
 
 

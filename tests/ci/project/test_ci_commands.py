@@ -79,6 +79,24 @@ def test_a_malformed_command_is_not_run_and_shows_no_earlier_result(job, run, co
     assert job.summary.read_text() == "Outlast printed no result. See the job's log.\n"
 
 
+def test_a_page_that_the_assessment_copied_is_not_rendered_again(job, tmp_path, capfd):
+    for name in ("finished", "killed"):
+        (tmp_path / "runs" / name).mkdir(parents=True)
+        (tmp_path / "runs" / name / "report.html").write_text(name)
+    (job.project / "outlast-state").symlink_to(tmp_path)
+    arguments(job, run='&& cp "$OUTLAST_STATE/runs/finished/report.html" outlast-reports')
+    printed = capfd.readouterr().out
+    assert "killed.html" in printed and "finished.html" not in printed
+
+
+def test_a_job_keeps_no_report_of_an_earlier_one(job):
+    job.reports.mkdir()
+    for name in ("report.html", "fix.patch", "verdicts.sarif"):
+        (job.reports / name).touch()
+    arguments(job, run="ls")
+    assert {file.name for file in job.reports.iterdir()} == {"verdicts.md", "verdicts.txt"}
+
+
 def test_output_stays_in_its_code_block(job):
     arguments(job, run="'a\n```\n\n# b\r<b>'")
     assert [token.type for token in MarkdownIt().parse(job.summary.read_text())] == ["code_block"]

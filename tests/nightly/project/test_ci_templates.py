@@ -36,7 +36,7 @@ def test_a_program_is_assessed_with_its_own_python(job):
     assert 'failures="0"' in junit and junit == (job.project / "own.xml").read_text()
     summary = MarkdownIt().enable("table").render(job.summary.read_text())
     assert "Program: python3 app.py" in summary and re.search(r"<td>.*orders.*</td>", summary)
-    assert list(job.reports.glob("*assess*.html"))
+    assert [page.name for page in job.reports.glob("*.html")] == ["report.html"]
 
 
 def test_a_second_job_uses_the_cached_installation(job):

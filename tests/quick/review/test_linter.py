@@ -97,6 +97,12 @@ def test_sarif_has_each_finding_at_its_line():
     assert json.loads(review("--sarif", "-", "--ignore", "single-proxy").out)["runs"] == [run]
 
 
+def test_a_review_in_ci_writes_sarif_without_the_option(monkeypatch):
+    monkeypatch.setenv("OUTLAST_REPORTS", "reports")
+    review()
+    assert "haproxy-mode" in Path("reports/verdicts.sarif").read_text()
+
+
 def test_sarif_never_overwrites_another_file():
     before = Path("db1.yml").read_text()
     assert (review("--sarif", "db1.yml").code, Path("db1.yml").read_text()) == (64, before)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shlex
 from pathlib import Path
 
@@ -41,6 +42,27 @@ def test_every_command_has_two_examples_with_options_that_it_has(name: str) -> N
         assert first == name and f"outlast {example}" in str(found.epilog)
         if not isinstance(found, click.Group):
             found.make_parser(click.Context(found)).parse_args(words)
+
+
+def help_of(name: str) -> str:
+    return command(name).get_help(HelpContext(command(name), info_name=name, terminal_width=80))
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_help_has_no_docstring_markup(name: str) -> None:
+    assert "``" not in help_of(name)
+
+
+def test_the_help_of_assess_has_each_option_once_and_the_objectives_first() -> None:
+    listed = re.findall(r"(?m)^  (?:-\w, )?(--[\w-]+)", help_of("assess").partition("options:")[2])
+    options = [param for param in command("assess").params if isinstance(param, click.Option)]
+    visible = [option.opts[0] for option in options if not option.hidden]
+    assert listed[:2] == ["--rto", "--rpo"]
+    assert sorted(listed) == sorted([*visible, "--help"])
+
+
+def test_the_help_of_bench_hides_the_developers_options() -> None:
+    assert not re.search("--corpus|--case|--harm|--resume", help_of("bench"))
 
 
 @pytest.mark.parametrize("name", COMMANDS)

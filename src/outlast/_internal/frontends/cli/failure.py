@@ -7,6 +7,7 @@ import io
 import traceback
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass, replace
+from functools import partial
 from typing import Final
 
 import click
@@ -108,22 +109,29 @@ def _usage(error: click.ClickException) -> CommandFailure:
     return CommandFailure("usage", error.format_message(), key=key, hint=hint)
 
 
-def print_failure(error: BaseException, arguments: Sequence[str]) -> int:
-    """Print why a command ended early, also as JSON if ``arguments`` has ``--json``. Return the exit code."""
+def _hide_secrets(text: str, arguments: Sequence[str]) -> str:
     secrets = secrets_in(list(arguments))
+    # Other messages are left alone, because advice about passwords can look like a password.
+    return redacted_log(text, secrets) if any(secret in text for secret in secrets) else text
 
-    def shown(text: str) -> str:
-        # Other messages are left alone, because advice about passwords can look like a password.
-        return redacted_log(text, secrets) if any(secret in text for secret in secrets) else text
 
-    failure, code = failure_of(error)
-    failure = replace(
+def without_secrets(failure: CommandFailure, arguments: Sequence[str]) -> CommandFailure:
+    """Return a failure without the secrets that it quotes from the command's arguments."""
+    shown = partial(_hide_secrets, arguments=arguments)
+    return replace(
         failure,
         message=shown(failure.message),
         file=failure.file and shown(failure.file),
         key=failure.key and shown(failure.key),
         hint=failure.hint and shown(failure.hint),
     )
+
+
+def print_failure(error: BaseException, arguments: Sequence[str]) -> int:
+    """Print why a command ended early, also as JSON if ``arguments`` has ``--json``. Return the exit code."""
+    shown = partial(_hide_secrets, arguments=arguments)
+    failure, code = failure_of(error)
+    failure = without_secrets(failure, arguments)
     if MANNER.verbose and failure.kind not in ("usage", "interrupted"):
         click.echo(shown("".join(traceback.format_exception(error))), err=True, nl=False)
     if isinstance(error, click.ClickException):

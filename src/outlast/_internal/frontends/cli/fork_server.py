@@ -34,6 +34,7 @@ from outlast._internal.base.secrets import hide
 from outlast._internal.drill.run.kept_lab import KEPT_LAB
 from outlast._internal.drill.run.shared_lab import HandedLab
 from outlast._internal.frontends.cli.main import run
+from outlast._internal.frontends.cli.report_files import REPORTS_VARIABLE
 from outlast._internal.frontends.cli.worker_exit import exit_on_sigterm, removed_at_exit
 from outlast._internal.lab.hosts.agent.serve import detach, run_to_exit
 from outlast._internal.lab.hosts.agent.syscalls import die_with_parent
@@ -89,6 +90,7 @@ def _run(folder: str, streams: list[int], server: int, launch_server: int) -> No
         sys.exit(1)
     os.setsid()
     os.environ[RUNS] = folder
+    os.environ.pop(REPORTS_VARIABLE, None)  # one run's verdict must not stand in for the assessment's
     gc.enable()
     SAVES_CPU.set(True)
     LAUNCH_SERVER.set(socket.socket(fileno=launch_server))

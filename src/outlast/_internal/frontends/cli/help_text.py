@@ -1,8 +1,8 @@
-"""Formats help text so that lines break only between words."""
+"""Formats help text: lines break only between words, and a long list of options is grouped."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 import click
@@ -17,7 +17,8 @@ class WholeWords(click.HelpFormatter):
         super().write_usage(prog, args.replace("-", self._HYPHEN), prefix)
 
     def write_text(self, text: str) -> None:
-        super().write_text(text.replace("-", self._HYPHEN))
+        """Write a paragraph. A docstring's double backticks become quotes, as in Outlast's messages."""
+        super().write_text(text.replace("``", "'").replace("-", self._HYPHEN))
 
     def write_dl(self, rows: Iterable[tuple[str, str]], col_max: int = 30, col_spacing: int = 2) -> None:
         whole = [(term, meaning.replace("-", self._HYPHEN)) for term, meaning in rows]
@@ -32,3 +33,22 @@ class HelpContext(click.Context):
     """A click context that formats help with ``WholeWords``."""
 
     formatter_class = WholeWords
+
+
+def write_option_groups(
+    context: click.Context, formatter: click.HelpFormatter, groups: Mapping[str, Sequence[str]]
+) -> None:
+    """Write a command's options under headings. Those that no group names come last.
+
+    Args:
+        groups: The first flag of each option, by heading.
+    """
+    rows: dict[str, tuple[str, str]] = {}
+    for param in context.command.get_params(context):
+        if isinstance(param, click.Option) and (row := param.get_help_record(context)):
+            rows[param.opts[0]] = row
+    for heading, flags in groups.items():
+        with formatter.section(heading):
+            formatter.write_dl([rows.pop(flag) for flag in flags])
+    with formatter.section("Other options"):
+        formatter.write_dl(list(rows.values()))

@@ -15,6 +15,7 @@ from typing import Final
 import click
 
 import outlast
+from outlast._internal.base.errors import OutlastError
 from outlast._internal.base.former_name import FORMER_NAME, variable_warnings
 from outlast._internal.frontends.cli import conventions
 from outlast._internal.frontends.cli.command_table import GROUPS
@@ -105,6 +106,18 @@ class LazyGroup(click.Group):
         if not ctx.resilient_parsing:
             _warn_of_hidden_directories(args)
         return super().resolve_command(ctx, args)
+
+    def invoke(self, ctx: click.Context) -> object:
+        """Run the command. If it ends with an error, write that to its reports too."""
+        arguments = list(ctx.args)
+        try:
+            return super().invoke(ctx)
+        except (OutlastError, click.ClickException) as error:
+            # Imported here, because most commands do not fail.
+            from outlast._internal.frontends.cli.refusal import report_refusal
+
+            report_refusal(ctx, error, arguments)
+            raise
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the first steps and the commands before the options."""

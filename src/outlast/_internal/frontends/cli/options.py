@@ -16,6 +16,7 @@ from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.lab_differences import ACCEPT_ON
 from outlast._internal.base.secrets import redacted_command
 from outlast._internal.base.units import parse_duration_s
+from outlast._internal.frontends.cli.report_files import remember_junit_file
 from outlast._internal.frontends.cli.value_type import RegisteredChoice, ValueType
 
 if TYPE_CHECKING:
@@ -296,8 +297,21 @@ set_option = click.option(
     metavar="KEY=VALUE",
     help="Override a cluster or drill setting; can be repeated. See 'outlast ls settings'.",
 )
+
+
+def _take_junit_file(_context: click.Context, _option: click.Parameter, file: str | None) -> str | None:
+    remember_junit_file(file)
+    return file
+
+
 junit_option = click.option(
-    "--junit", "junit_file", type=OutputFile(), metavar="F", help="Also write the verdicts to F as JUnit XML."
+    "--junit",
+    "junit_file",
+    type=OutputFile(),
+    metavar="F",
+    is_eager=True,  # so that the file can report an invalid value of another option
+    callback=_take_junit_file,
+    help="Also write the verdicts to F as JUnit XML.",
 )
 duration_option = click.option(
     "--duration", metavar="D", help="How long each drill runs its workload, such as 60s, 10m or 24h."

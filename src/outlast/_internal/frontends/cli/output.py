@@ -94,7 +94,7 @@ def write_file(path: str, text: str, *, private: bool = False) -> None:
         if private:
             write_private(Path(path), text)
         else:
-            Path(path).write_text(text)
+            Path(path).write_text(text, encoding="utf-8")
     except OSError as error:
         raise ConfigError(f"cannot write this file: {error.strerror}", file=path) from error
 

@@ -6,9 +6,17 @@ import contextlib
 import os
 from collections.abc import Callable, Sequence
 from pathlib import Path
+from typing import Final
+
+import click
 
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.frontends.cli.output import write_file
+
+REPORTS_VARIABLE: Final = "OUTLAST_REPORTS"
+JUNIT_FILE: Final = "outlast.junit_file"
+HAS_VERDICT: Final = "outlast.has_verdict"
+"""Keys in click's ``Context.meta``. They decide whether and where an error is reported in place of a verdict."""
 
 
 def check_outputs(sources: Sequence[str], html_file: str | None, junit_file: str | None) -> None:
@@ -42,20 +50,33 @@ def check_overwrites(sources: Sequence[str], html_file: str | None, junit_file: 
         taken.add(path)
 
 
+def remember_junit_file(junit_file: str | None) -> None:
+    """Keep the value of ``--junit``, in case the command ends with an error."""
+    click.get_current_context().meta[JUNIT_FILE] = junit_file
+
+
 def write_junit(junit_file: str | None, render: Callable[[], str]) -> None:
     """Write the JUnit XML to the file that ``--junit`` names, and to ``$OUTLAST_REPORTS``."""
+    if context := click.get_current_context(silent=True):
+        context.meta[HAS_VERDICT] = True
     if junit_file is not None:
         write_file(junit_file, render())
     write_ci_report("verdicts.xml", render)
 
 
-def write_ci_report(name: str, render: Callable[[], str]) -> None:
-    """Write a report to the directory ``$OUTLAST_REPORTS``, if that is set.
+def reports_directory() -> Path | None:
+    """Return the directory ``$OUTLAST_REPORTS``, or None if that is not set.
 
     A CI job cannot add an option instead, because the user's command may refuse it or have it already.
     """
-    if directory := os.environ.get("OUTLAST_REPORTS"):
-        write_file(str(Path(directory, name)), render())
+    directory = os.environ.get(REPORTS_VARIABLE)
+    return Path(directory) if directory else None
+
+
+def write_ci_report(name: str, render: Callable[[], str]) -> None:
+    """Write a report to the directory ``$OUTLAST_REPORTS``, if that is set."""
+    if directory := reports_directory():
+        write_file(str(directory / name), render())
 
 
 def _is_markup(path: Path) -> bool:

@@ -1,36 +1,36 @@
-"""Exports a configuration review as SARIF 2.1.0, the format that code scanning services and editors read."""
+"""Exports a review and an assessment's findings as SARIF 2.1.0, which code scanning services and editors read."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import os
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
 from outlast import __version__
 from outlast._internal.base.wording import sentence
+from outlast._internal.results.history.assessment import AssessedFinding, FindingKind
+from outlast._internal.results.history.diagnosis import SuspectLine
 from outlast._internal.results.history.review import FileReviews, ReviewItem
 
 
-def sarif_of(review: FileReviews, titles: Mapping[str, str]) -> dict[str, Any]:
-    """Return a review as a SARIF log.
+def sarif_of(
+    review: FileReviews, titles: Mapping[str, str], findings: Sequence[AssessedFinding] = ()
+) -> dict[str, Any]:
+    """Return a SARIF log with a result for each item of the review, and for each suspect line of a finding.
 
     Args:
-        titles: The title of each rule, by the rule's name.
+        titles: The title of each rule and of each kind of finding, by name.
     """
     results = [
         *map(_result, review.items),
         *(_result(item) | {"suppressions": [{"kind": "external"}]} for item in review.ignored_by_option),
         *(_result(item) | {"suppressions": [{"kind": "inSource"}]} for item in review.ignored_by_comment),
     ]
-    rules = [
-        {
-            "id": name,
-            "shortDescription": {"text": titles.get(name, name)},
-            "help": {"text": f"Run: outlast show rule {name}"},
-        }
-        for name in sorted({result["ruleId"] for result in results})
-    ]
+    for finding in findings:
+        results += [_suspect_result(finding, suspect) for suspect in finding.suspects]
+    rules = [_rule(name, titles) for name in sorted({result["ruleId"] for result in results})]
     driver = {"name": "Outlast", "version": __version__, "rules": rules}
     return {
         "$schema": "https://json.schemastore.org/sarif-2.1.0.json",
@@ -39,23 +39,61 @@ def sarif_of(review: FileReviews, titles: Mapping[str, str]) -> dict[str, Any]:
     }
 
 
+def _rule(name: str, titles: Mapping[str, str]) -> dict[str, Any]:
+    if name in list(FindingKind):
+        advice = "A real run showed this. The assessment's report has its timeline and its logs."
+    else:
+        advice = f"Run: outlast show rule {name}"
+    return {"id": name, "shortDescription": {"text": titles.get(name, name)}, "help": {"text": advice}}
+
+
 def _result(item: ReviewItem) -> dict[str, Any]:
-    texts = (item.summary, item.consequence, item.correction, item.cost)
-    place = {"artifactLocation": {"uri": _uri(Path(item.file))}, "region": {"startLine": item.line or 1}}
     return {
         "ruleId": item.rule,
         "level": item.severity,
-        "message": {"text": " ".join(sentence(text) for text in texts if text)},
-        "locations": [{"physicalLocation": place}],
+        "message": _message(item.summary, item.consequence, item.correction, item.cost),
+        "locations": [_location(item.file, item.line)],
         "properties": {"cluster": item.cluster},
     }
 
 
-def _uri(file: Path) -> str:
-    """Return a file's URI, which is relative to the working directory if the file is inside it.
+def _suspect_result(finding: AssessedFinding, suspect: SuspectLine) -> dict[str, Any]:
+    """Return an error for a line that is proved to be the cause, and a warning for any other suspect."""
+    if suspect.is_proved:
+        level = "error"
+        proof = "A change to this line cured that in a real run"
+    else:
+        level = "warning"
+        proof = "This line is a suspect, but is not proved to be the cause"
+    return {
+        "ruleId": finding.kind.value,
+        "level": level,
+        "message": _message(finding.failure, finding.summary, proof, suspect.reason or finding.cause),
+        "locations": [_location(suspect.file, suspect.line)],
+        "properties": {"reproduce": finding.replay},
+    }
 
-    Code scanning services expect paths relative to the repository, which is usually the working directory.
-    """
-    if file.is_absolute() and not file.is_relative_to(Path.cwd()):
-        return file.as_uri()
-    return quote(bytes(file.absolute().relative_to(Path.cwd())))
+
+def _message(*texts: str) -> dict[str, str]:
+    return {"text": " ".join(sentence(text) for text in texts if text)}
+
+
+def _location(file: str, line: int | None) -> dict[str, Any]:
+    return {"physicalLocation": {"artifactLocation": {"uri": _uri(file)}, "region": {"startLine": line or 1}}}
+
+
+def _uri(file: str) -> str:
+    """Return a file's URI. Code scanning services expect it to be relative to the checkout."""
+    path = Path(os.path.normpath(Path.cwd() / file))
+    checkout = _find_checkout()
+    if not path.is_relative_to(checkout):
+        return path.as_uri()
+    return quote(bytes(path.relative_to(checkout)))
+
+
+def _find_checkout() -> Path:
+    """Return the top of the git checkout that contains the working directory, or else that directory."""
+    for directory in (Path.cwd(), *Path.cwd().parents):
+        if os.path.lexists(directory / ".git"):
+            return directory
+    return Path.cwd()

@@ -10,8 +10,8 @@ import click
 from click.core import ParameterSource
 
 from outlast._internal.base.errors import ConfigError
-from outlast._internal.frontends.cli.assess.options import AssessOptions
-from outlast._internal.frontends.cli.assess.review import STANDARD_STREAM, check_sarif_file
+from outlast._internal.frontends.cli.assess.options import STANDARD_STREAM, AssessOptions
+from outlast._internal.frontends.cli.assess.sarif_files import check_sarif_file
 from outlast._internal.frontends.cli.confirmation import can_ask
 from outlast._internal.frontends.cli.output import warn
 from outlast._internal.frontends.cli.report_files import check_outputs
@@ -44,8 +44,8 @@ _ANYWHERE: Final = (
 )
 _OWN_OPTIONS: Final = {
     "--in-place": ("in_place", "yes", "resume", "ignore"),
-    "--compose": ("compose", "allow_network", "accept_differences", "sets", "ignore"),
-    "--kubernetes": ("kubernetes", "allow", "accept_differences", "cluster", "sets", "ignore"),
+    "--compose": ("compose", "allow_network", "accept_differences", "sets", "ignore", "sarif_file"),
+    "--kubernetes": ("kubernetes", "allow", "accept_differences", "cluster", "sets", "ignore", "sarif_file"),
 }
 _FOR_A_PROGRAM: Final = (
     *("setup", "http", "profile", "sets", "accept_differences", "jobs", "resume"),
@@ -142,6 +142,7 @@ def _check_review(options: AssessOptions) -> None:
 
 def _check_place(mode: str, sources: tuple[str, ...], options: AssessOptions) -> None:
     _refuse_others(_OWN_OPTIONS[mode], mode, "omit one of them")
+    _refuse_standard_streams((), options)
     if options.compose and sources:
         raise ConfigError("takes no other sources", key=mode, hint="repeat --compose for each Compose file")
     if options.in_place and len(sources) != 1:

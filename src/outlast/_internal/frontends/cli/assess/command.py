@@ -17,16 +17,14 @@ from outlast._internal.base.config.loader import PRESETS
 from outlast._internal.base.interrupts import interruptible
 from outlast._internal.frontends.cli.assess.combinations import check_combination
 from outlast._internal.frontends.cli.assess.file_choice import file_to_read
+from outlast._internal.frontends.cli.assess.options import STANDARD_STREAM
 from outlast._internal.frontends.cli.assess.options import AssessOptions as AssessOptions
-from outlast._internal.frontends.cli.assess.review import (
-    STANDARD_STREAM,
-    required_review,
-    show_review,
-    write_sarif,
-)
+from outlast._internal.frontends.cli.assess.review import required_review, show_review
+from outlast._internal.frontends.cli.assess.sarif_files import write_review_sarif
 from outlast._internal.frontends.cli.console import ERR
 from outlast._internal.frontends.cli.differences import accept_option
 from outlast._internal.frontends.cli.experiments.executors import executor_option, jobs_option
+from outlast._internal.frontends.cli.help_text import write_option_groups
 from outlast._internal.frontends.cli.options import (
     Duration,
     OutputFile,
@@ -39,9 +37,43 @@ from outlast._internal.frontends.cli.options import (
     seed_option,
 )
 from outlast._internal.frontends.cli.output import run_async, warn
+from outlast._internal.frontends.cli.report_files import remember_junit_file
 from outlast._internal.results.report.literal import literal_text
 
 _PROGRAM: Final = "outlast.assessed_program"
+_OPTION_GROUPS: Final = {
+    "Common options": ("--rto", "--rpo", "--only", "--dry-run", "--review-only"),
+    "What to test, and for how long": (
+        "--accept",
+        "--ignore",
+        "--budget",
+        "--exitfirst",
+        "--last-failed",
+        "--resume",
+        "--no-simulate",
+    ),
+    "Reports": ("--html", "--junit", "--sarif", "--json"),
+    "Your application": ("--setup", "--http"),
+    "A running cluster, Compose or Kubernetes": (
+        "--in-place",
+        "--yes",
+        "--compose",
+        "--allow-network",
+        "--kubernetes",
+        "--allow",
+    ),
+    "The cluster in the lab": (
+        "--cluster",
+        "--set",
+        "--profile",
+        "--nodes",
+        "--system",
+        "--format",
+        "--translate",
+        "--bin",
+        "--accept-differences",
+    ),
+}
 
 
 class _AssessCommand(click.Command):
@@ -54,6 +86,9 @@ class _AssessCommand(click.Command):
             if rest and _is_program(rest, self.make_parser(ctx).parse_args(list(own))[0]):
                 ctx.meta[_PROGRAM], args = rest, own
         return super().parse_args(ctx, args)
+
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        write_option_groups(ctx, formatter, _OPTION_GROUPS)
 
 
 def _is_program(words: Sequence[str], before: Mapping[str, object]) -> bool:
@@ -185,7 +220,7 @@ def _is_program(words: Sequence[str], before: Mapping[str, object]) -> bool:
         "sarif_file",
         type=OutputFile(),
         metavar="F",
-        help="Also write the review to this SARIF file.",
+        help="Also write the review, and the lines that findings name, to this SARIF file.",
     ),
     click.option(
         "--skip",
@@ -199,7 +234,7 @@ def _is_program(words: Sequence[str], before: Mapping[str, object]) -> bool:
         help="Test Outlast's own translation of the files instead of running them as written.",
     ),
     click.option(
-        "--html", "html_file", type=OutputFile(), metavar="F", help="Also write the report to this HTML file."
+        "--html", "html_file", type=OutputFile(), metavar="F", help="Copy the report's web page to this file."
     ),
     junit_option,
     click.option(
@@ -252,6 +287,7 @@ def _assess_with_file(
 
     typed = arguments_of((file, *sources), program, options)
     merged = MergedArguments(file, sources, program, options)
+    remember_junit_file(merged.options.junit_file)
     unused = f"; this command overrides or does not use: {', '.join(merged.unused)}" if merged.unused else ""
     ERR.print(literal_text(f"assess: read {file}{unused}"))
     with merged.locating_errors():
@@ -291,8 +327,7 @@ def _review_only(sources: tuple[str, ...], options: AssessOptions) -> int:
     review = required_review(sources, options.ignore, options.cluster, options.rto)
     if options.rto is not None and not review.has_manifests:
         warn("--rto has no effect with --review-only")
-    if options.sarif_file:
-        write_sarif(review, options.sarif_file)
+    write_review_sarif(review, options.sarif_file)
     if options.sarif_file != STANDARD_STREAM:
         show_review(review, as_json=options.as_json)
     return int(any(item.severity == "error" for item in review.items))

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import Final
 
 from outlast._internal.assess.objectives import BUDGET_S
 from outlast._internal.experiments.campaigns.executor_choice import LOCAL
 from outlast._internal.frontends.cli.options import RunOptions
+
+STANDARD_STREAM: Final = "-"
 
 
 @dataclass(frozen=True, slots=True)

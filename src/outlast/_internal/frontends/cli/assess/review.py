@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import json
 import os
 import sys
 import tempfile
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Final
 
 from outlast._internal.assess.planning.hints import is_workable
 from outlast._internal.assess.sources.attached_argument import attached_by
@@ -20,17 +18,14 @@ from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.private_files import write_private
 from outlast._internal.deployment.discovery.files import TOO_LARGE
 from outlast._internal.deployment.formats.manifests import MANIFEST_BYTES_MAX
+from outlast._internal.frontends.cli.assess.options import STANDARD_STREAM
 from outlast._internal.frontends.cli.console import OUT
 from outlast._internal.frontends.cli.output import MANNER, print_json
 from outlast._internal.places.as_written.reading.arguments import is_cluster_file
 from outlast._internal.results.history.review import FileReviews
 from outlast._internal.results.report.review import print_review
-from outlast._internal.results.report.sarif import sarif_of
-from outlast._internal.review.catalog import all_rules
 from outlast._internal.review.next_steps import nothing_to_review
 from outlast._internal.review.unreviewable.steps import argument
-
-STANDARD_STREAM: Final = "-"
 
 
 def required_review(
@@ -88,31 +83,6 @@ def _review_with_input(
             if hint and str(file) in hint:
                 hint = f"save the input as FILE; then, {hint.replace(str(file), 'FILE')}"
             raise ConfigError(error.reason, file="standard input", line=error.line, hint=hint) from None
-
-
-def check_sarif_file(file: str, sources: Sequence[str]) -> None:
-    """Raise ConfigError if writing a SARIF log would overwrite another kind of file."""
-    path = Path(file)
-    if file == STANDARD_STREAM or not path.is_file() or not path.stat().st_size:
-        return
-    with path.open("rb") as existing:
-        if file in sources or b"sarif" not in existing.read(200):
-            raise ConfigError(
-                f"{file} is not a SARIF log, and would be overwritten", key="--sarif", hint="use another name"
-            )
-
-
-def write_sarif(review: FileReviews, file: str) -> None:
-    """Write a review as SARIF to a file, or to standard output if ``file`` is "-". Raises ConfigError."""
-    log = sarif_of(review, {name: rule.title for name, rule in all_rules().items()})
-    if file == STANDARD_STREAM:
-        print_json(log)
-        return
-    try:
-        Path(file).parent.mkdir(parents=True, exist_ok=True)
-        Path(file).write_text(json.dumps(log, indent=2) + "\n")
-    except OSError as error:
-        raise ConfigError(f"cannot write {file}: {error.strerror}", key="--sarif") from None
 
 
 def show_review(review: FileReviews, *, as_json: bool) -> None:

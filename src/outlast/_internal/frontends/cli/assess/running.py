@@ -16,7 +16,8 @@ from outlast._internal.base.documents import document_of
 from outlast._internal.base.lab_differences import ACCEPT_ON, described
 from outlast._internal.frontends.cli.assess.combinations import given_options
 from outlast._internal.frontends.cli.assess.options import AssessOptions
-from outlast._internal.frontends.cli.assess.review import required_review, write_sarif
+from outlast._internal.frontends.cli.assess.review import required_review
+from outlast._internal.frontends.cli.assess.sarif_files import write_assessment_sarif, write_review_sarif
 from outlast._internal.frontends.cli.assess.table import AssessProgress
 from outlast._internal.frontends.cli.confirmation import confirm
 from outlast._internal.frontends.cli.console import ERR, OUT
@@ -55,7 +56,8 @@ async def run_assessment(arguments: AssessArguments, options: AssessOptions) -> 
     """Run an assessment, or only plan it, and print the result. Return the exit status."""
     progress = AssessProgress()
     CONFIRM.set(confirm)
-    async with Planner(arguments, _TerminalListener(arguments.sources, options, progress)).planned() as plan:
+    listener = _TerminalListener(arguments.sources, options, progress)
+    async with Planner(arguments, listener).planned() as plan:
         if arguments.dry_run:
             return _show_plan(outline_of(plan), as_json=options.as_json)
         if not arguments.in_place:  # the user has just confirmed the whole plan
@@ -68,8 +70,9 @@ async def run_assessment(arguments: AssessArguments, options: AssessOptions) -> 
         html_file=options.html_file,
         junit_file=options.junit_file,
         as_json=options.as_json,
-        brief=True,
+        is_new=True,
     )
+    write_assessment_sarif(assessment, listener.review, options.sarif_file)
     return INTERRUPTED if assessment.ended == "interrupted" else code
 
 
@@ -102,9 +105,15 @@ def _introduce(plan: RunnablePlan, progress: AssessProgress) -> None:
 
 
 class _TerminalListener(AssessmentListener):
+    """Shows what the planner reports.
+
+    Attributes:
+        review: The review of the user's files, once it has been made.
+    """
+
     def __init__(self, sources: Sequence[str], options: AssessOptions, progress: AssessProgress) -> None:
         self._sources, self._options, self._progress = sources, options, progress
-        self._has_sarif = False
+        self.review: FileReviews | None = None
 
     def progress(self, message: str) -> None:
         self._progress(message)
@@ -113,12 +122,13 @@ class _TerminalListener(AssessmentListener):
         warn(message)
 
     def show_review(self, review: FileReviews | None) -> None:
-        """Write the SARIF log, and print the findings. A dry run prints only the errors."""
+        """Print the findings, and write them as SARIF in case no lab starts. A dry run prints only the errors."""
         options = self._options
-        if options.sarif_file and not self._has_sarif:
-            self._has_sarif = True
-            whole = review or required_review(self._sources, options.ignore, options.cluster, options.rto)
-            write_sarif(whole, options.sarif_file)
+        self.review = self.review or review
+        if self.review is None and options.sarif_file:
+            self.review = required_review(self._sources, options.ignore, options.cluster, options.rto)
+        if self.review and not options.dry_run:
+            write_review_sarif(self.review, options.sarif_file)
         if review and options.dry_run:
             review = replace(review, items=tuple(item for item in review.items if item.severity == "error"))
         if review and review.items:

@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+from functools import cache
 from pathlib import Path
+from typing import Final
 
 from outlast._internal.assess.report import document, html, junit, print_assessment
 from outlast._internal.assess.report.terminal import markdown, print_assessment_summary
 from outlast._internal.drill.run.lookup import run_reference
 from outlast._internal.frontends.cli.console import ERR, OUT
-from outlast._internal.frontends.cli.output import EXIT_CODES, MANNER, print_json
-from outlast._internal.frontends.cli.report_files import write_ci_report, write_junit
+from outlast._internal.frontends.cli.output import EXIT_CODES, MANNER, print_json, write_file
+from outlast._internal.frontends.cli.report_files import reports_directory, write_junit
 from outlast._internal.results.history.assessment import Assessment
 from outlast._internal.results.report.literal import literal_text
+
+_PAGE: Final = "report.html"
+_PATCH: Final = "fix.patch"
 
 
 def show_assessment(
@@ -21,24 +27,48 @@ def show_assessment(
     junit_file: str | None,
     as_json: bool,
     as_text: bool = True,
-    brief: bool = False,
+    is_new: bool = False,
 ) -> int:
     """Write the requested report files, print the assessment as JSON or text, and return the verdict's exit code.
 
-    With ``brief``, the text is only a summary, unless ``-v`` was given.
+    Args:
+        is_new: Whether this command has just run the assessment. The text is then only a summary, unless ``-v`` was
+            given, and the stored page is up to date.
     """
     if as_text and not as_json:  # print first, because writing a file may fail
-        if brief and not MANNER.verbose:
+        if is_new and not MANNER.verbose:
             print_assessment_summary(OUT, assessment, run_reference(assessment.store))
         else:
             print_assessment(OUT, assessment, verbose=MANNER.verbose)
     write_junit(junit_file, lambda: junit(assessment))
-    write_ci_report("verdicts.md", lambda: markdown(assessment))
+    page = cache(lambda: _read_page(assessment) if is_new else html(assessment))
+    if directory := reports_directory():
+        _write_summary_and_patch(directory, assessment)
+        write_file(str(directory / _PAGE), page())
     if html_file is not None:
         from outlast._internal.results.report.html.write import write_html
 
-        write_html(Path(html_file), html(assessment))
+        write_html(Path(html_file), page())
         ERR.print(literal_text(f"written: {html_file}"))
     if as_json:
         print_json(document(assessment))
     return EXIT_CODES[assessment.verdict]
+
+
+def _read_page(assessment: Assessment) -> str:
+    """Return the stored page, which is slow to render. Render it only if it could not be stored."""
+    if assessment.page:
+        return Path(assessment.page).read_text(encoding="utf-8")
+    return html(assessment)
+
+
+def _write_summary_and_patch(directory: Path, assessment: Assessment) -> None:
+    """Write a CI job's summary and patch. The summary names the copies in ``directory``, which outlive the job."""
+    has_patch = Path(assessment.patch_file).is_file()
+    if has_patch:
+        # Reading it as text would change the line endings of a file from Windows.
+        write_file(str(directory / _PATCH), Path(assessment.patch_file).read_bytes().decode())
+    else:
+        (directory / _PATCH).unlink(missing_ok=True)  # an earlier assessment's
+    as_copied = replace(assessment, page=_PAGE, patch_file=_PATCH if has_patch else "")
+    write_file(str(directory / "verdicts.md"), markdown(as_copied))

@@ -63,6 +63,7 @@ BENCHES: Final = (
 @click.option(
     "--corpus",
     type=click.Path(exists=True, file_okay=False, path_type=Path),
+    hidden=True,
     help="For detection: use this directory's clusters and cases.",
 )
 @click.option(
@@ -70,10 +71,18 @@ BENCHES: Final = (
     "patterns",
     multiple=True,
     metavar="ID",
+    hidden=True,
     help="For detection: run only this case, or those that match a pattern. Can be repeated.",
 )
-@click.option("--harm", is_flag=True, help="For detection: run each mistake's drill instead of assessing it.")
-@click.option("--resume", is_flag=True, help="For detection: reuse the results of the same code and cases.")
+@click.option(
+    "--harm",
+    is_flag=True,
+    hidden=True,
+    help="For detection: run each mistake's drill instead of assessing it.",
+)
+@click.option(
+    "--resume", is_flag=True, hidden=True, help="For detection: reuse the results of the same code and cases."
+)
 @runtime_option
 @json_option
 def bench(name: str, runtime: str | None, as_json: bool, **options: object) -> None:
