@@ -183,6 +183,12 @@ def test_what_a_lab_cannot_honour_is_refused(words, message):
     assert message in done.err
 
 
+@pytest.mark.parametrize("place", ["--compose compose.yml", "shop --kubernetes none"])
+def test_a_scratch_copy_takes_a_file_for_sarif(place):
+    done = outlast_in_process("assess", *place.split(), "--sarif", "-")
+    assert done.code == 64 and "- works only with --review-only" in done.err
+
+
 def test_a_cluster_file_is_reviewed_by_the_files_that_it_lists():
     Path("listing.yaml").write_text(
         "files: [shop, billing]\nstack: {cluster: shop, ignore: [single-proxy]}\n"

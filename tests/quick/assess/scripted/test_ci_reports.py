@@ -12,8 +12,10 @@ from program import outlast_in_process
 from scripted_labs import Happening
 
 from outlast._internal.assess.runner import PlanRunner
+from outlast._internal.frontends.cli.assess import running
 from outlast._internal.frontends.cli.results import assessments
 from outlast._internal.results.history.diagnosis import SuspectLine
+from outlast._internal.results.history.review import FileReviews, ReviewItem
 
 CRLF_PATCH = b"--- a/lab.yaml\r\n+++ b/lab.yaml\r\n"
 
@@ -118,6 +120,20 @@ def test_sarif_has_the_suspects_of_failing_findings_relative_to_the_checkout(
     assert annotations == [("error", "deploy/db%201/patroni.yml", 12), ("warning", "lab.yaml", 3)]
     assert "The peers differ." in run["results"][1]["message"]["text"]
     assert [rule["id"] for rule in run["tool"]["driver"]["rules"]] == ["lost_writes"]
+
+
+def test_the_sarif_option_gets_the_findings_beside_the_review(labs, edit_result, monkeypatch):
+    item = ReviewItem(file="lab.yaml", line=1, severity="warning", summary="One proxy", rule="single-proxy")
+    monkeypatch.setattr(running, "required_review", lambda *_: FileReviews(clusters=(), items=(item,)))
+
+    def with_suspect(assessment):
+        finding = replace(assessment.findings[0], suspects=(SuspectLine("", "lab.yaml", 3),))
+        return replace(assessment, findings=(finding,))
+
+    edit_result(with_suspect)
+    outlast_in_process("assess", "lab.yaml", "-x", "--sarif", "own.sarif")
+    (run,) = json.loads(Path("own.sarif").read_text())["runs"]
+    assert [result["ruleId"] for result in run["results"]] == ["single-proxy", "lost_writes"]
 
 
 def test_an_error_after_the_runs_does_not_replace_their_verdict(labs, reports, edit_result):

@@ -119,3 +119,11 @@ async def test_each_fork_reports_its_own_result_and_a_dead_server_is_an_error(tm
         server._process.kill()
         with pytest.raises(UnavailableError, match="has exited"):
             await server.fork(tmp_path).run(["validate", "patroni"])
+
+
+async def test_a_fork_leaves_the_reports_of_ci_to_its_assessment(tmp_path, monkeypatch):
+    monkeypatch.setenv("OUTLAST_REPORTS", str(tmp_path / "reports"))
+    with closing(ForkServer(["patroni"])) as server:
+        refused = await server.fork(tmp_path).run(["suite", "missing"])
+    assert refused.code == 64
+    assert not (tmp_path / "reports").exists()

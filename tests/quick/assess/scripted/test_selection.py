@@ -196,7 +196,10 @@ def test_python_takes_the_same_names():
         ("--dry-run --junit report.xml", "writes no report"),
     ],
 )
-def test_a_selection_that_cannot_be_honoured_is_refused_before_anything_starts(words, message):
+def test_a_selection_that_cannot_be_honoured_is_refused_before_anything_starts(
+    words, message, tmp_path, monkeypatch
+):
+    monkeypatch.chdir(tmp_path)
     done = outlast_in_process("assess", "patroni", *words.split())
     assert (done.code, message in done.err) == (64, True), done.err
     assert [*runs_folder().iterdir()] == []

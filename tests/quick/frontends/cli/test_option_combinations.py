@@ -30,8 +30,9 @@ from outlast._internal.lab.clusters import lookup
     ],
 )
 def test_an_option_that_would_have_no_effect_is_refused(
-    command: str, reason: str, monkeypatch: pytest.MonkeyPatch
+    command: str, reason: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(lookup, "labs", tuple)
     done = outlast_in_process(*command.split())
     assert done.code == USAGE
