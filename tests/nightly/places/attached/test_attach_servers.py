@@ -163,7 +163,7 @@ def test_a_lag_limit_that_cannot_be_watched_is_refused(servers: PlainServers) ->
     revoke(servers, "get_wal_senders")
     attach(servers.dsn())
     FILE.write_text(FILE.read_text().replace("\nlimits:", "\nabort_when: {lag: 5s}\nlimits:"))
-    assert outlast_in_process("attach", str(FILE), "--allow", "load").code == 0
+    assert outlast_in_process("attach", str(FILE), "--allow", "load,side-effects").code == 0
     assert "cannot monitor abort_when.lag" in outlast_in_process("load", "append", "--duration", "2s").err
 
 
