@@ -18,7 +18,9 @@ from outlast._internal.results.history.assessment import (
     UntestedItem,
 )
 from outlast._internal.results.history.coverage import WHOLE_CLUSTER, HostDuty
+from outlast._internal.results.history.diagnosis import QuotedLogLine, SuspectLine
 
+REFUSED_SSL = "closing because: server refused SSL"
 STORE = "/srv/outlast/runs/20260102T030405Z-assess-1a2b"
 PARTITION = "The primary is cut off from the network"
 MANAGER_KILL = "Patroni dies on the primary"
@@ -126,6 +128,59 @@ def failing_assessment(**changes: Any) -> Assessment:
         sources=("patroni.yml", "haproxy.cfg"),
         started="20260102T030405Z",
         duration_s=412.0,
+    )
+    return replace(assessment, **changes)
+
+
+def stuck_pooler_assessment(**changes: Any) -> Assessment:
+    """Return an assessment in which a step of the tour found the pooler of the new primary stuck."""
+    title = "pg-node-1 loses power as the primary; pg-node-2 takes over"
+    reason = "the clients could not write within 30 s"
+    step = replace(
+        SWITCHOVER,
+        name="tour-1-to-2",
+        title=title,
+        outage_s=69.5,
+        outage_ended=False,
+        meets_rto=False,
+        fails_with=(FindingKind.SLOW_RECOVERY,),
+    )
+    suspect = SuspectLine(
+        "pg-node-2",
+        "pg-node-2/pgbouncer.ini",
+        4,
+        True,
+        "server_tls_sslmode = require",
+        "This line is absent on pg-node-1.",
+    )
+    finding = AssessedFinding(
+        kind=FindingKind.SLOW_RECOVERY,
+        status="confirmed",
+        summary=reason,
+        failure=title,
+        drill_file="",
+        runs=1,
+        failed=1,
+        outage_s=69.5,
+        outage_ended=False,
+        cause=f"PgBouncer on pg-node-2 failed a probe. Its log has: {REFUSED_SSL}.",
+        remedy=SYNC,
+        suspects=(suspect,),
+        log_lines=(QuotedLogLine("pg-node-2", "pgbouncer", 9.0, REFUSED_SSL),),
+        stuck_host="pg-node-2",
+        stuck_program="pgbouncer",
+        stuck_problem="fails",
+    )
+    assessment = failing_assessment(
+        findings=(finding,),
+        tested=(step, SWITCHOVER),
+        coverage=(
+            HostDuty("pg-node-2", "takes over", "proved", step=step.name),
+            HostDuty("pg-node-2", "pgbouncer serves", "failed", reason, step=step.name),
+        ),
+        recommendation=SYNC,
+        patch_file=f"{STORE}/fix.patch",
+        page=f"{STORE}/report.html",
     )
     return replace(assessment, **changes)
 

@@ -312,3 +312,8 @@ def test_the_checksum_of_a_clusters_files_is_kept_but_a_digest_login_is_hidden()
     cluster = {"stack": {"digest": "7231be43"}}
     assert redacted_value(cluster) == cluster
     assert redacted_value({"digest": "patroni:7231be43"}) == {"digest": "REDACTED"}
+
+
+@pytest.mark.parametrize("line", WITH_SECRET)
+def test_a_secret_is_also_hidden_after_the_timestamp_of_a_log(line):
+    assert SECRET not in hide(f"2026-01-02 03:04:10.250 {line}\n")

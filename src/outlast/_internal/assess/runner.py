@@ -21,10 +21,12 @@ from outlast._internal.assess.place import (
 from outlast._internal.assess.plan import RunnablePlan
 from outlast._internal.assess.record import FinishedRun, open_journal
 from outlast._internal.assess.repeats import PendingTrial
+from outlast._internal.assess.report.stored_files import write_report_files
 from outlast._internal.assess.schedule import choose_run, has_exited_first, list_wanted_runs
 from outlast._internal.assess.simulation import Simulation
 from outlast._internal.assess.state import AssessmentState
 from outlast._internal.assess.status import TrialStatus, statuses
+from outlast._internal.assess.suspect_context import add_context
 from outlast._internal.assess.trial_run import describe_end, describe_start, run_trial
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.config.writing import written
@@ -91,6 +93,9 @@ class PlanRunner:
                 if not any(map(is_stored, folder.glob("*/"))):
                     shutil.rmtree(folder, ignore_errors=True)  # a run that was cut short
             assessment = self._patches.stored(self._assess(is_interrupted=is_interrupted))
+            assessment = add_context(assessment)
+            save_assessment(store, assessment)  # the page takes seconds, in which the process may be killed
+            assessment = write_report_files(assessment)
             save_assessment(store, assessment)
             return assessment
 

@@ -52,6 +52,10 @@ def open_page(browser: Any) -> Iterator[Callable[..., Any]]:
         page.asked = []
         page.on("request", lambda request: page.asked.append(request.url))
         page.on("pageerror", lambda error: errors.append(str(error)))
+        page.console_errors = []
+        page.on(
+            "console", lambda message: message.type == "error" and page.console_errors.append(message.text)
+        )
         page.goto(address.as_uri() if isinstance(address, Path) else address)
         return page
 

@@ -72,8 +72,7 @@ def test_the_cause_and_the_change_come_before_any_log_line(open_page: OpenPage, 
         assert text in cause
     assert "outlast drill primary-partition --seed 7 --set sync=on" in cause
     assert page.locator("#cause").bounding_box()["y"] < page.locator("#logs").bounding_box()["y"]
-    assert "urllib3" not in page.locator("main").inner_text()
-    page.locator("#logs summary").click()
+    assert "urllib3" not in cause
     assert LIBRARY_MESSAGE in page.locator("#logs").inner_text()
 
 

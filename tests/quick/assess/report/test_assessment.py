@@ -26,7 +26,7 @@ from outlast._internal.assess.report import document, html, junit, print_assessm
 from outlast._internal.assess.report.changes import diff_lines, steps_of
 from outlast._internal.assess.report.summary import answer
 from outlast._internal.assess.report.terminal import print_assessment_summary
-from outlast._internal.assess.report.timeline import draw_timeline
+from outlast._internal.compat.drawn_timeline import draw_timeline
 from outlast._internal.results.history.assessment import (
     Assessment,
     ConfigChange,
@@ -101,12 +101,11 @@ def summary_text(assessment: Assessment) -> str:
     return out.getvalue()
 
 
-def test_the_summary_has_each_confirmed_finding_the_diff_and_what_it_leaves_out() -> None:
+def test_the_summary_has_each_confirmed_finding_and_the_diff() -> None:
     printed = summary_text(failing_assessment())
     landmarks = [
-        "FAIL", "2,410 writes [FAIL]", f"1. Data loss (by design): {LOSS.failure}. Fix: sync=on (verified",
-        "2. Split brain", "Data loss (suspected, simulated only)", "1 untested case",
-        "Recommended change", "follow the steps in the full report", SYNC_DIFF, "outlast report its-name",
+        "2,410 writes [FAIL]", "Recommended change", SYNC_DIFF, f"FAIL  {LOSS.failure}: 2,410", "is asynchronous",
+        "two primaries accepted", "No watchdog", "Verified: sync=on", "the steps in the report", "report its-name",
     ]  # fmt: skip
     places = [printed.index(landmark) for landmark in landmarks]
     assert places == sorted(places)
@@ -116,8 +115,8 @@ def test_the_summary_has_each_confirmed_finding_the_diff_and_what_it_leaves_out(
 def test_a_part_of_the_change_is_not_called_verified_by_itself() -> None:
     whole = replace(SYNC, settings={**SYNC.settings, "watchdog": True})
     assessment = failing_assessment(findings=(LOSS,), recommendation=whole)
-    for printed in (summary_text(assessment), text(assessment)):
-        assert "sync=on (verified with the rest of the change)" in " ".join(printed.split())
+    assert "sync=on (verified with the rest of the change)" in " ".join(text(assessment).split())
+    assert "Verified: sync=on, watchdog=true." in summary_text(assessment)
 
 
 def test_the_summary_counts_the_other_files_of_a_review_finding() -> None:
@@ -132,14 +131,14 @@ def test_the_summary_does_not_pass_a_fix_off_as_verified() -> None:
     unproved = replace(SYNC, verified=False)
     findings = (replace(LOSS, remedy=unproved), replace(TWO_WRITERS, remedy=None))
     printed = summary_text(failing_assessment(findings=findings, recommendation=unproved))
-    assert "(verified)" not in printed
-    assert "Fix: sync=on (NOT verified)" in printed and "No fix was verified." in printed
+    assert "(verified)" not in printed and "Verified" not in printed
+    assert "Not verified: sync=on." in printed
 
 
 def test_the_summary_gives_a_shared_cause_once() -> None:
     findings = tuple(replace(finding, remedy=None, cause="Unfenced.") for finding in (LOSS, TWO_WRITERS))
     printed = " ".join(summary_text(failing_assessment(findings=findings)).split())
-    assert printed.count("Unfenced.") == 1 and "See 1, which has the same cause." in printed
+    assert printed.count("Unfenced.") == 1
 
 
 def test_the_summary_of_an_unknown_verdict_gives_the_reasons() -> None:
@@ -189,7 +188,7 @@ def test_an_early_end_is_stated_before_any_result(ended: str, notice: str) -> No
 def test_control_characters_reach_neither_the_terminal_nor_the_xml() -> None:
     odd = "\x1b[2J[red]\x00"
     assessment = failing_assessment(cluster=odd, findings=(replace(LOSS, failure=odd, replay=odd),))
-    assert "\x1b" not in text(assessment) and text(assessment).count("\\x1b[2J[red]") == 3
+    assert "\x1b" not in text(assessment) and text(assessment).count("\\x1b[2J[red]") == 4
     assert outcomes(assessment)["lost_writes: \ufffd[2J[red]\ufffd"] == "failure"
 
 

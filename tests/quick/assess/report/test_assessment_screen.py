@@ -1,10 +1,12 @@
-"""The summary of an assessment fits one screen, and its headline counts whatever did not recover."""
+"""The output of an assessment ends with a summary that fits one screen, and that counts whatever did not recover."""
 
 import io
+import shlex
+import subprocess
 from dataclasses import replace
 
 import pytest
-from assessments import LOSS, STORE, SUSPECT, SWITCHOVER, SYNC, failing_assessment
+from assessments import LOSS, STORE, SUSPECT, SWITCHOVER, SYNC, failing_assessment, stuck_pooler_assessment
 from rich.console import Console
 
 from outlast._internal.assess.report import html, junit, print_assessment
@@ -14,6 +16,7 @@ from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.frontends.cli.assess import table
 from outlast._internal.frontends.cli.assess.table import AssessProgress
 from outlast._internal.results.history.assessment import ConfigChange, FindingKind, UntestedItem
+from outlast._internal.results.history.comparison import ComparedMeasure, MeasureKind
 from outlast._internal.results.history.review import ReviewItem
 from outlast._internal.translate.compose.editing import BEFORE_RECREATE, RECREATE
 
@@ -42,10 +45,16 @@ ACCEPTED = replace(
 PASSING = failing_assessment(verdict="pass", findings=(), tested=(SWITCHOVER,), recommendation=None)
 
 
-def summary(assessment, *, is_terminal=False):
-    console = Console(file=io.StringIO(), width=200, force_terminal=is_terminal, color_system=None)
+def summary(assessment, *, is_terminal=False, width=200):
+    console = Console(file=io.StringIO(), width=width, force_terminal=is_terminal, color_system=None)
     print_assessment_summary(console, assessment, "last")
     return console.file.getvalue()
+
+
+def closing(assessment, **options):
+    """Return the lines from the verdict to the end."""
+    lines = summary(assessment, **options).splitlines()
+    return lines[max(index for index, line in enumerate(lines) if line.startswith(("FAIL", "PASS"))) :]
 
 
 def long_list(failed):
@@ -72,6 +81,7 @@ def long_list(failed):
         findings=(*findings, *[replace(SUSPECT, failure=LONG)] * 5),
         recommendation=change if failed else None,
         patch_file=f"{STORE}/fix.patch",
+        page=f"{STORE}/report.html",
         review=tuple(
             ReviewItem(file="db1.yml", line=1, severity="warning", summary=f"{n} {LONG}") for n in range(9)
         ),
@@ -86,10 +96,77 @@ def long_list(failed):
 
 @pytest.mark.parametrize("is_terminal", [True, False])
 @pytest.mark.parametrize("failed", [0, 3, 12, 28])
-def test_the_summary_of_thirty_failures_fits_one_screen_besides_the_patch(failed, is_terminal):
-    lines = summary(long_list(failed), is_terminal=is_terminal).replace(DIFF, "").splitlines()
-    assert len(lines) <= 60 and max(map(len, lines)) <= 100
+def test_the_closing_summary_of_thirty_failures_fits_80_by_20(failed, is_terminal):
+    lines = closing(long_list(failed), is_terminal=is_terminal)
+    assert len(lines) <= 20 and max(map(len, lines)) <= 80
     assert "1 remaining risk and 1 accepted failure" in " ".join(" ".join(lines).split())
+    assert any(line.endswith("report.html") for line in lines)
+
+
+def test_the_output_ends_with_the_verdict_the_cause_its_line_the_fix_and_the_next_command():
+    assert closing(stuck_pooler_assessment()) == [
+        "FAIL  After a failover to pg-node-2, PgBouncer on pg-node-2 let no client",
+        "      through, so all writes stopped for more than 69.5 s. 1 of 2 tested",
+        "      failures went wrong.",
+        "",
+        "  Cause   PgBouncer on pg-node-2 failed a probe.",
+        "  Log     pg-node-2 pgbouncer: closing because: server refused SSL",
+        "  Line    pg-node-2/pgbouncer.ini:4",
+        "          server_tls_sslmode = require",
+        "          This line is absent on pg-node-1.",
+        "  Fix     Verified: sync=on.",
+        "          A running cluster also needs the steps in the report.",
+        f"  Page    {STORE}/report.html",
+        "  Details outlast report last",
+        "  Next    git apply --unidiff-zero \\",
+        f"          {STORE}/fix.patch",
+    ]
+
+
+def test_a_command_that_is_broken_into_rows_means_the_same_to_a_shell():
+    arguments = [
+        "outlast",
+        "assess",
+        "my files/db 1.yml",
+        "--only",
+        "x" * 50,
+        "--set",
+        "a='b' \"c\"",
+        "--seed",
+        "7",
+    ]
+    finding = replace(LOSS, remedy=None, replay=shlex.join(arguments))
+    text = "\n".join(closing(failing_assessment(findings=(finding,), recommendation=None)))
+    command = text.partition("Retest")[2].partition("\n  Next")[0].strip()
+    echoed = subprocess.run(
+        ["sh", "-c", f"printf '%s\\n' {command}"], capture_output=True, text=True, check=True
+    )
+    assert "\\\n" in command and echoed.stdout.splitlines() == arguments
+
+
+def test_a_pass_says_each_thing_once():
+    rows = tuple(replace(SWITCHOVER, name=f"failure-{number}") for number in range(9))
+    text = summary(replace(PASSING, tested=rows))
+    assert text.count("1.6 s") == text.count("9") == 1 and len(text.strip().splitlines()) <= 5
+
+
+def test_no_table_overflows_80_columns_or_breaks_a_name():
+    name = "read-only-old-primary"
+    measure = ComparedMeasure(MeasureKind.WRITES, "insert order_lines", 0, 14, 15, "different")
+    failure = replace(SWITCHOVER, name=name, compared=(measure,), fails_with=(FindingKind.PROGRAM_ERROR,))
+    assessment = failing_assessment(
+        program="python app.py",
+        tested=(failure, SWITCHOVER),
+        tested_with_fix=(replace(failure, acked_lost=123_456, outage_s=1234.0),),
+    )
+    text = summary(assessment, is_terminal=True, width=80)
+    assert max(map(len, text.splitlines())) <= 80
+    assert text.count("read-only") == text.count(name) > 1
+
+
+def test_a_verdict_that_is_missing_is_explained_before_the_summary():
+    assessment = replace(PASSING, verdict="unknown", warnings=("The cluster does not start:\nno such role",))
+    assert "no such role" in summary(assessment).partition("UNKNOWN")[0]
 
 
 def test_rows_that_passed_are_collapsed_and_the_full_report_has_them_all():
@@ -122,7 +199,7 @@ def test_a_pass_counts_a_remaining_risk_and_gives_its_reason():
 def test_a_pass_says_what_the_lab_did_for_the_cluster():
     assessment = replace(PASSING, assumed=("a unit restarts Patroni",))
     for report in (summary(assessment), html(assessment), junit(assessment)):
-        assert "a unit restarts Patroni" in report
+        assert "unit restarts Patroni" in report
 
 
 def test_a_brief_failure_shows_the_recovery_after_the_healing():
@@ -141,7 +218,7 @@ def test_an_early_verdict_leaves_stdout_to_the_json(capsys, monkeypatch, as_json
     AssessProgress().show_verdict(failing_assessment(), as_json=as_json)
     out, err = capsys.readouterr()
     printed, other = (err, out) if as_json else (out, err)
-    assert printed.startswith(f"FAIL  {LOSS.failure}. {LOSS.summary}.") and not other
+    assert printed.startswith(f"FAIL  {LOSS.failure}: {LOSS.summary}.") and not other
 
 
 def test_every_report_prints_the_dry_run_once_and_above_the_patch():
@@ -150,14 +227,8 @@ def test_every_report_prints_the_dry_run_once_and_above_the_patch():
     console = Console(file=io.StringIO(), width=200)
     print_assessment(console, assessment)
     full_reports = [console.file.getvalue(), html(assessment)]
-    for report in (summary(assessment), *full_reports):
+    assert "git apply" not in summary(assessment)
+    for report in full_reports:
         assert report.count("--dry-run up") == 1
         assert report.index("docker inspect") < report.index("--dry-run up") < report.index("git apply")
-    for report in full_reports:
         assert report.index("git apply") < report.index("--force-recreate")
-
-
-def test_the_summary_cuts_no_cause_short_and_offers_the_fix_before_accept():
-    words = " ".join(summary(long_list(3)).split())
-    assert "…" not in words
-    assert words.index("git apply") < words.index("To exclude")

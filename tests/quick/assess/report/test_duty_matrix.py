@@ -69,23 +69,18 @@ def test_a_host_that_took_over_too_late_is_not_said_to_have_stayed_a_standby():
     late = HostDuty("db2", "takes over", "failed", "that took 56.0 s", downtime_s=56.0)
     never = HostDuty("db3", "takes over", "failed", "db3 was not promoted")
     finding = replace(LOSS, kind=FindingKind.NO_FAILOVER, by_design=False)
-    assessment = failing_assessment(coverage=(late, never), findings=(finding,))
-    assert "did not fail over to db3;" in printed(print_assessment_summary, assessment, "last")
+    coverage = (replace(late, step="partition"), replace(never, step="partition"))
+    report = printed(print_assessment, failing_assessment(coverage=coverage, findings=(finding,)))
+    assert "network: db3 did not take over, and" in report and "did not fail over to db3;" in report
 
 
 def test_each_report_counts_the_duties_and_gives_a_shared_reason_once():
-    summary = printed(print_assessment_summary, TOURED, "last")
-    for report in (summary, printed(print_assessment, TOURED, verbose=True), html(TOURED)):
+    terminal = printed(print_assessment, TOURED, verbose=True)
+    for report in (terminal, html(TOURED)):
         assert "Duties: 30 proved, 2 failed, 1 accepted, 1 untested, 1 could not be tested." in report
-        assert "follows (db1, db3): db2 refuses replication. [tour-db2]" in report
-        assert report.count("refuses replication") == 1 and "no LDAP server" in report
-
-
-def test_a_finding_names_its_duties_and_does_not_repeat_their_reason_as_its_cause():
-    finding = replace(TOURED.findings[0], cause="It lagged. db2 refuses replication.")
-    summary = printed(print_assessment_summary, replace(TOURED, findings=(finding,)), "last")
-    assert '"follows" on db1 and "follows" on db3 failed' in summary
-    assert "It lagged." in summary and summary.count("refuses replication") == 1
+        assert report.count("follows (db1, db3): db2 refuses replication. [tour-db2]") == 1
+        assert "no LDAP server" in report
+    assert terminal.count("refuses replication") == 1
 
 
 def test_junit_fails_only_the_failed_duties_that_are_not_accepted():

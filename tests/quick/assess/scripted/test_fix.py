@@ -77,7 +77,7 @@ async def test_an_error_in_the_files_fails_although_every_drill_passes(assess, s
     review = (ReviewItem(file="db1.yml", line=7, severity=severity, summary="fsync is <off>"),)
     result = await assess(ScriptedLabs(lambda *_: Happening()), review=review)
     assert result.verdict == verdict
-    assert f"Found by the review {severity} db1.yml:7: fsync" in summary(result)
+    assert {"error": "Error db1.yml:7: fsync", "warning": "found 1 warning"}[severity] in summary(result)
     assert all("fsync is &lt;off&gt;" in text for text in (html(result), junit(result)))
 
 

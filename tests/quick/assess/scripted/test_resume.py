@@ -155,7 +155,7 @@ def test_every_report_lists_an_inconclusive_run_with_what_it_saw(labs):
 def test_the_summary_says_how_often_a_finding_occurred(labs):
     shown = [Happening(lost=1)]
     labs.script = lambda *_: shown.pop() if shown else Happening()
-    assert "partition, in 1 of 3 runs" in outlast_in_process("assess", "lab.yaml", "--no-simulate").out
+    assert "was lost, in 1 of 3 runs" in outlast_in_process("assess", "lab.yaml", "--no-simulate").out
 
 
 def test_a_programs_directory_changes_with_its_sources_but_not_with_its_reports(tmp_path):

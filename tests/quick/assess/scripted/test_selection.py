@@ -33,9 +33,8 @@ async def test_selected_failures_that_pass_are_not_a_pass_in_any_format(assess):
     result = await assess(labs, simulate=True, selection=FailureSelection(only=("blip",)))
     assert [drill.name for drill, _ in labs.runs] == ["blip"]
     assert (result.selected_verdict, result.not_selected) == ("pass", ("partition", "manager"))
-    assert summary(result).startswith(
-        "PARTIAL This covers only 1 of the 3 failures. This configuration survived"
-    )
+    assert "PARTIAL This configuration survived 1 tested failure" in summary(result)
+    assert "2 other failures were left out." in summary(result)
     assert "partial</span>" in html(result) and "only 1 of the 3" in document(result)["summary"]
     assert xml.fromstring(junit(result).encode()).find(".//testcase[@name='verdict']/error") is not None
     stored = outlast_in_process("report", result.store, "--json")
@@ -79,7 +78,7 @@ async def test_a_fix_for_another_failure_is_verified_although_the_accepted_one_r
     result = await assess(ScriptedLabs(script), selection=FailureSelection(accepted=("manager",)))
     assert (result.recommendation.settings, result.recommendation.verified) == ({"sync": "on"}, True)
     assert "2 of the 3 failures met your objectives" in result.recommendation.result
-    assert result.verdict == "fail" and "It also has 1 accepted failure." in summary(result)
+    assert result.verdict == "fail" and "also has 1 accepted failure." in summary(result)
 
 
 async def test_accepting_every_failure_does_not_pass_a_cluster_that_was_never_tested(assess):

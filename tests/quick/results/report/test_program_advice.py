@@ -46,7 +46,7 @@ def test_a_narrow_terminal_neither_wraps_nor_indents_code(is_summary: bool) -> N
     else:
         print_assessment(terminal, ASSESSMENT)
     assert [out.getvalue().count(f"\n{code}\n") for code in CODE] == [1] * len(CODE)
-    assert "advice under finding 1." in " ".join(out.getvalue().split())
+    assert ("1 more finding" if is_summary else "advice under finding 1.") in " ".join(out.getvalue().split())
 
 
 def test_the_page_has_each_piece_of_code_by_itself() -> None:

@@ -7,10 +7,12 @@ from collections.abc import Sequence
 from typing import Final, Literal
 
 from outlast._internal.postgres.editing.editor import FIRST
-from outlast._internal.results.history.assessment import ConfigChange
+from outlast._internal.results.history.assessment import Assessment, ConfigChange
 
 DiffLineKind = Literal["file", "hunk", "added", "removed", "context"]
 
+_SHORT_LINES_MAX: Final = 3
+_SHORT_CHARS_MAX: Final = 300
 _KINDS: Final[dict[str, DiffLineKind]] = {"@": "hunk", "+": "added", "-": "removed"}
 _HOST_COMMAND: Final = re.compile(r"(.*?\bOn [\w., -]+, run as root:) (.+)", re.DOTALL)
 _INTRODUCED_COMMAND: Final = re.compile(r"((?:\(\w+\) )?[A-Z][^'\"]*?:|\(\w+\)) (.+)", re.DOTALL)
@@ -66,3 +68,14 @@ def steps_before_patch(changes: Sequence[ConfigChange]) -> list[tuple[str, str]]
 def steps_after_patch(changes: Sequence[ConfigChange]) -> list[tuple[str, str]]:
     """Return the steps that put the edited files into effect."""
     return [(text, command) for text, command in steps_of(changes) if not text.startswith(FIRST)]
+
+
+def name_scripts(assessment: Assessment) -> dict[str, str]:
+    """Return a file for each command of a fix that is too long to read in a report, relative to the store."""
+    remedies = [assessment.recommendation, *(finding.remedy for finding in assessment.findings)]
+    names: dict[str, str] = {}
+    for remedy in filter(None, remedies):
+        for _text, command in (*steps_before_patch(remedy.changes), *steps_after_patch(remedy.changes)):
+            if command.count("\n") >= _SHORT_LINES_MAX or len(command) > _SHORT_CHARS_MAX:
+                names.setdefault(command, f"steps/{len(names) + 1:02}.sh")
+    return names

@@ -64,11 +64,12 @@ def _row(group: list[ComparedMeasure], assessment: Assessment) -> ComparisonRow:
     low, high = min(measure.control_low for measure in group), max(measure.control_high for measure in group)
     name = next(failure.name for failure in assessment.tested if first in failure.compared)
     runs = count(len(group), "run") if group[1:] else name
+    result = f"{first.result} in {runs}" if assessment.tested[1:] else first.result
     return ComparisonRow(
         textwrap.shorten(first.title, _TITLE_CHARS, placeholder="…"),
         described_range(low, high, first.kind.unit),
         described_range(min(values), max(values), first.kind.unit),
-        PASSED if first.result == "same" else f"{first.result} in {runs}",
+        PASSED if first.result == "same" else result,
     )
 
 
@@ -79,7 +80,9 @@ def not_compared(assessment: Assessment) -> str:
 
 
 def add_comparison(out: Lines, assessment: Assessment, *, verbose: bool = False) -> None:
-    if rows := comparison_rows(assessment, verbose=verbose):
+    """Add the table. Unless ``verbose`` is set, it has only the measures that differ."""
+    rows = comparison_rows(assessment, verbose=verbose)
+    if rows := [row for row in rows if verbose or row.result != PASSED]:
         cells = [[(text, "" if row.result == PASSED else "yellow") for text in row] for row in rows]
         out.line()
         add_columns(out, [[(text, "bold") for text in HEADER], *cells])

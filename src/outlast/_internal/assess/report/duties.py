@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from typing import Final
 
 from outlast._internal.assess.report.wording import listed, seconds, sentence
-from outlast._internal.results.history.assessment import AssessedFinding
 from outlast._internal.results.history.coverage import (
     FOLLOWS,
     LOSS_SURVIVED,
@@ -108,20 +107,6 @@ def _explanation(cells: Sequence[HostDuty]) -> str:
 
 def _quoted_in(summary: str, coverage: Sequence[HostDuty]) -> list[HostDuty]:
     return [cell for cell in coverage if cell.state == "failed" and cell.reason and cell.reason in summary]
-
-
-def what_failed(finding: AssessedFinding, coverage: Sequence[HostDuty]) -> str:
-    """Name the duties that a finding is about, or else its failure scenario."""
-    cells = _quoted_in(finding.summary, coverage)
-    hosts = ["" if cell.host == WHOLE_CLUSTER else f" on {cell.host}" for cell in cells]
-    names = [f'"{cell.duty}"{host}' for cell, host in zip(cells, hosts, strict=True)]
-    return f"{listed(names)} failed" if names else finding.failure
-
-
-def without_duty_sentences(text: str, coverage: Sequence[HostDuty]) -> str:
-    """Return a text without the sentences that explain a failed duty below the matrix."""
-    shown = "; ".join(cell.reason for cell in coverage if cell.state == "failed")
-    return ". ".join(part for part in text.split(". ") if part.removesuffix(".") not in shown)
 
 
 def without_duty_reasons(summary: str, coverage: Sequence[HostDuty]) -> str:

@@ -4,29 +4,22 @@ from __future__ import annotations
 
 from rich.console import Console
 
-from outlast._internal.assess.report.duties import what_failed
-from outlast._internal.assess.report.findings import by_severity, fails
 from outlast._internal.assess.report.labels import verdict_label
+from outlast._internal.assess.report.lead import headline
 from outlast._internal.assess.report.summary import answer, early_end
-from outlast._internal.assess.report.wording import sentence
 from outlast._internal.results.history.assessment import Assessment
 from outlast._internal.results.report.lines import VERDICT_STYLES, WIDTH_MAX, Lines, Span
-from outlast._internal.results.report.review import counted
 from outlast._internal.results.report.versions import unobserved_line, versions_line
 
 
 def add_headline(out: Lines, assessment: Assessment) -> None:
     """Add the verdict, a one-sentence summary, and a description of what was assessed."""
     label = _label(assessment)
-    out.prose(answer(assessment), "bold", label)
     indent = (" " * len(label[0]), "")
-    reason, *repair = early_end(assessment).split("\n")
-    out.prose(reason, "bold yellow", indent)
-    for line in repair:
-        if line.startswith(" "):  # an indented line is a command, which must not be wrapped
-            out.line(indent, (line, ""))
-        else:
-            out.prose(line, "yellow", indent)
+    lead = headline(assessment)
+    out.prose(lead, "bold", label)
+    out.prose(answer(assessment).replace(lead, ""), lead=indent)
+    add_early_end(out, assessment, indent)
     out.prose(f"Program: {assessment.program}" if assessment.program else "", "dim", indent)
     out.prose(assessment.cluster, "dim", indent)
     out.prose(f"Tested {assessment.place}." if assessment.place else "", "dim", indent)
@@ -34,6 +27,17 @@ def add_headline(out: Lines, assessment: Assessment) -> None:
     out.prose(unobserved_line(assessment.unobserved), "yellow", indent)
     for assumption in assessment.assumed:
         out.prose(f"Assumed: {assumption}.", "yellow", indent)
+
+
+def add_early_end(out: Lines, assessment: Assessment, indent: Span = ("", "")) -> None:
+    """Add why the results are incomplete, and any steps that repair the cluster."""
+    reason, *repair = early_end(assessment).split("\n")
+    out.prose(reason, "bold yellow", indent)
+    for line in repair:
+        if line.startswith(" "):  # an indented line is a command, which must not be wrapped
+            out.line(indent, (line, ""))
+        else:
+            out.prose(line, "yellow", indent)
 
 
 def early_verdict(assessment: Assessment) -> str:
@@ -56,13 +60,7 @@ def _label(assessment: Assessment) -> Span:
 
 def _early_text(assessment: Assessment) -> str:
     if assessment.verdict != "fail":
-        return f"{answer(assessment)} What still runs cannot change this; Ctrl-C skips it."
-    failing = [finding for finding in by_severity(assessment.findings) if fails(finding)]
-    if failing:
-        reason = f"{sentence(what_failed(failing[0], assessment.coverage))} {sentence(failing[0].summary)}"
-    else:
-        first = next((item.summary for item in assessment.review if item.severity == "error"), "")
-        reason = f"The review found {counted(assessment.review, 'error')}: {sentence(first)}"
+        return "What still runs cannot change this verdict; Ctrl-C skips it."
     tries_fix = not (assessment.in_place or assessment.program)
     rest = "the other failures and a fix" if tries_fix else "the other failures"
-    return f"{reason} The assessment goes on, to test {rest}."
+    return f"{headline(assessment)} The assessment goes on, to test {rest}."

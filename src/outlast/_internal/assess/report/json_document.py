@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from outlast._internal.assess.report.findings import by_severity
+from outlast._internal.assess.report.lead import headline
 from outlast._internal.assess.report.setbacks import setbacks
 from outlast._internal.assess.report.summary import answer
 from outlast._internal.base.documents import JSON, document_of
@@ -12,6 +13,10 @@ from outlast._internal.results.history.assessment import Assessment
 
 
 def document(assessment: Assessment) -> dict[str, JSON]:
-    """Return all fields of an assessment, with the findings sorted by severity and two derived fields."""
+    """Return all fields of an assessment, with the findings sorted by severity and the derived fields."""
     ordered = replace(assessment, findings=by_severity(assessment.findings))
-    return document_of(ordered) | {"summary": answer(assessment), "worse_with_fix": {**setbacks(assessment)}}
+    return document_of(ordered) | {
+        "headline": headline(assessment),
+        "summary": answer(assessment),
+        "worse_with_fix": {**setbacks(assessment)},
+    }

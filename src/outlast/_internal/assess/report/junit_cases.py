@@ -14,6 +14,7 @@ from outlast._internal.assess.report.exceptions import acceptance_notes
 from outlast._internal.assess.report.findings import FindingEntry, finding_entries, rerun_result
 from outlast._internal.assess.report.inconclusive import describe_inconclusive_runs
 from outlast._internal.assess.report.labels import is_simulated, proof_text
+from outlast._internal.assess.report.lead import headline
 from outlast._internal.assess.report.recovery import recovery_rows
 from outlast._internal.assess.report.setbacks import setback_lines
 from outlast._internal.assess.report.summary import answer, early_end, started_at
@@ -40,6 +41,7 @@ def junit(assessment: Assessment) -> str:
     ]
     objectives = assessment.objectives
     figures = {
+        "headline": headline(assessment),
         "summary": " ".join([answer(assessment), *acceptance_notes(assessment)]),
         "assumed": "; ".join(assessment.assumed) or None,
         "worse_with_fix": "; ".join(setback_lines(assessment)) or None,
@@ -140,7 +142,8 @@ def _verdict_case(assessment: Assessment) -> Element:
     if verdict is Verdict.PASS and not assessment.tested:
         verdict = Verdict.UNKNOWN
     lines = [
-        answer(assessment),
+        headline(assessment),
+        answer(assessment).replace(headline(assessment), "").strip(),
         early_end(assessment),
         *acceptance_notes(assessment),
         *described(assessment.differences),

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
-from outlast._internal.assess.report import comparison, duties, recovery, summary, with_fix, wording
+from typing import TYPE_CHECKING, Final
+
+from outlast._internal.assess.report import comparison, duties, lead, recovery, summary, with_fix, wording
 from outlast._internal.assess.report.before_after import before_after
 from outlast._internal.assess.report.changes import (
     diff_lines,
+    name_scripts,
     same_edits,
     steps_after_patch,
     steps_before_patch,
@@ -13,32 +16,53 @@ from outlast._internal.assess.report.changes import (
 from outlast._internal.assess.report.exceptions import acceptance_notes, listed_failures
 from outlast._internal.assess.report.findings import finding_entries, rerun_result
 from outlast._internal.assess.report.guesses import guess_marks, with_guesses
-from outlast._internal.assess.report.inconclusive import describe_inconclusive_runs
+from outlast._internal.assess.report.inconclusive import (
+    describe_inconclusive_run,
+    list_inconclusive_runs,
+)
 from outlast._internal.assess.report.labels import change_heading, verdict_label
 from outlast._internal.assess.report.setbacks import setback_lines
-from outlast._internal.assess.report.suspects import list_evidence
-from outlast._internal.assess.report.timeline import draw_timeline
+from outlast._internal.assess.report.suspects import group_suspects
 from outlast._internal.results.history.assessment import Assessment
 from outlast._internal.results.report.advice import advice_parts
 from outlast._internal.results.report.review import merged
 
+if TYPE_CHECKING:
+    from outlast._internal.assess.report.page_runs import PageRuns
+
+PAGE_BYTES_MAX: Final = 10_000_000
+_LINKS_BYTES: Final = 500_000
+"""The room for what the runs add to the overview: links, quoted lines and pictures."""
+
 
 def html(assessment: Assessment) -> str:
-    """Render an assessment as HTML."""
+    """Render an assessment as HTML, with those of its runs that are still stored and that fit."""
     # Imported here, because the other report formats do not need Jinja and Arrow.
+    from outlast._internal.assess.report.page_runs import PageRuns
+
+    runs = PageRuns(assessment)
+    overview = _render(assessment, runs)
+    runs.add_all(PAGE_BYTES_MAX - _LINKS_BYTES - len(overview.encode(errors="replace")))
+    return _render(assessment, runs)
+
+
+def _render(assessment: Assessment, runs: PageRuns) -> str:
+    from outlast._internal.assess.report.deployment_picture import draw_deployment
     from outlast._internal.results.report.html.page import render
 
     outages_s = [failure.outage_s or 0 for failure in listed_failures(assessment)]
     return render(
         "assessment.html.j2",
         assessment=assessment,
-        answer=summary.answer(assessment),
+        lead=lead,
+        summary=summary,
+        runs=runs,
+        draw_deployment=draw_deployment,
+        totals=recovery.worst_cells(assessment),
+        scripts=name_scripts(assessment),
         label=verdict_label(assessment),
         acceptance_notes=list(acceptance_notes(assessment)),
-        early_end=summary.early_end(assessment),
-        unverified_advice=summary.unverified_advice(assessment),
         before_after=before_after(assessment),
-        started=summary.started_at(assessment),
         guesses=guess_marks(listed_failures(assessment)),
         with_guesses=with_guesses,
         duties=duties,
@@ -50,9 +74,8 @@ def html(assessment: Assessment) -> str:
         rto_objective=recovery.rto_objective(assessment.objectives),
         scale_s=max([*outages_s, assessment.objectives.rto_s or 0]) or 1,
         entries=finding_entries(assessment),
-        inconclusive_runs=describe_inconclusive_runs(assessment),
-        untested=summary.untested_by_reason(assessment),
-        simulation_note=summary.simulation_note(assessment),
+        inconclusive_runs=list_inconclusive_runs(assessment),
+        describe_inconclusive_run=describe_inconclusive_run,
         review=merged(assessment.review),
         with_fix=with_fix,
         wording=wording,
@@ -61,8 +84,7 @@ def html(assessment: Assessment) -> str:
         advice_parts=advice_parts,
         steps_before_patch=steps_before_patch,
         steps_after_patch=steps_after_patch,
-        draw_timeline=draw_timeline,
         rerun_result=rerun_result,
         change_heading=change_heading,
-        list_evidence=list_evidence,
+        group_suspects=group_suspects,
     )

@@ -72,6 +72,19 @@ def recovery_rows(assessment: Assessment, *, windows: bool = True) -> list[Recov
     return sorted(rows, key=lambda row: not row.failed)
 
 
+def worst_cells(assessment: Assessment) -> tuple[RecoveryCell, RecoveryCell] | None:
+    """Return the worst data loss and the worst downtime in the table, or None if it is empty.
+
+    A figure that fails the assessment outranks a larger one that is accepted, or that no objective applies to.
+    """
+    rows = recovery_rows(assessment, windows=False)
+    if not rows:
+        return None
+    loss = max(rows, key=lambda row: (row.failed and row.rpo.met is False, row.failure.acked_lost or 0))
+    downtime = max(rows, key=lambda row: (row.failed and row.rto.met is not True, row.failure.outage_s or 0))
+    return loss.rpo, downtime.rto
+
+
 def footnotes(assessment: Assessment) -> dict[str, str]:
     """Assign a footnote letter to each distinct note about downtime."""
     return footnote_letters(failure.note for failure in listed_failures(assessment))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime
 from typing import Final
 
@@ -31,16 +31,18 @@ _WHAT_HAPPENED: Final = {
     FindingKind.SLOW_RECOVERY: "recovered too slowly",
     FindingKind.NEEDLESS_FAILOVER: "demoted its primary unnecessarily",
 }
+_LEFT_OUT: Final = " left it out"
 _ENDED_EARLY: Final = {
     "interrupted": "The assessment was interrupted; these are the results so far.",
     "budget": "The time budget ran out; these are the results so far. Raise --budget for the rest.",
+    "running": "The assessment is still running; these are the results so far.",
     "exitfirst": "--exitfirst ended the assessment at its first finding.",
 }
 
 
 def answer(assessment: Assessment) -> str:
     """Return the assessment's result in a few sentences. A note on omitted failure scenarios may come first."""
-    parts = (_omissions(assessment), _result(assessment), duty_counts(assessment.coverage))
+    parts = (_omissions(assessment), overall_result(assessment), duty_counts(assessment.coverage))
     return " ".join(filter(None, parts))
 
 
@@ -62,14 +64,15 @@ def _selected(assessment: Assessment) -> set[str]:
     return {*assessment.only, *steps} - {TOUR, *assessment.not_selected}
 
 
-def _result(assessment: Assessment) -> str:
+def overall_result(assessment: Assessment) -> str:
+    """Return the verdict's reason, for all findings together."""
     differs = decisive_summary(assessment.differences)
     subject = "A modified copy of this configuration" if differs else "This configuration"
     if assessment.program:
         subject = "On a modified copy of this configuration, your program" if differs else "Your program"
     errors = counted(assessment.review, "error")
     is_fixed = assessment.recommendation is not None and assessment.recommendation.verified
-    exceptions = _counted_exceptions(assessment)
+    exceptions = count_exceptions(assessment)
     also = f" It also has {exceptions}." if exceptions else ""
     if failing := [finding for finding in by_severity(assessment.findings) if fails(finding)]:
         review = f" The review found {errors}." if errors else ""
@@ -81,10 +84,10 @@ def _result(assessment: Assessment) -> str:
             listed = listed_failures(assessment)
             failed = sum(bool(failure.fails_with) for failure in listed)
             tested = count(len(listed), "tested failure")
-            return f"{subject} missed your objectives in {failed} of {tested}.{also}{review}"
+            return f"{subject} did not survive {failed} of {tested}.{also}{review}"
         fixed = sum(finding.remedy is not None and finding.remedy.verified for finding in failing)
         fixes = _fixes(1, 1) if is_fixed and assessment.tested_with_fix else _fixes(fixed, len(failing))
-        if _fix_passed_selection(assessment):
+        if has_fix_passed_selection(assessment):
             fixes = "a fix passed the selected failures, and the rest of the list has yet to verify it"
         return f"{subject} {_all_that_happened(failing, assessment)}; {fixes}{_patch_caveat(assessment)}.{also}{review}"
     if errors and assessment.program:
@@ -122,7 +125,7 @@ def _patch_caveat(assessment: Assessment) -> str:
     return " (settings tested, patch not)" if unpatched else ""
 
 
-def _counted_exceptions(assessment: Assessment) -> str:
+def count_exceptions(assessment: Assessment) -> str:
     numbers = {
         "remaining risk": len(remaining_risks(assessment)),
         "accepted failure": len(accepted_failures(assessment)),
@@ -137,7 +140,7 @@ def _survival(assessment: Assessment) -> Iterator[str]:
     survived = [failure for failure in tested if failure not in excepted]
     total = count(len(tested), "tested failure")
     text = f"survived {len(survived)} of {total}" if excepted else f"survived {total}"
-    qualifiers = [_counted_exceptions(assessment)]
+    qualifiers = [count_exceptions(assessment)]
     allowed = [
         finding
         for finding in assessment.findings
@@ -188,7 +191,7 @@ def _what_happened(finding: AssessedFinding, assessment: Assessment) -> str:
     return _WHAT_HAPPENED[finding.kind]
 
 
-def _fix_passed_selection(assessment: Assessment) -> bool:
+def has_fix_passed_selection(assessment: Assessment) -> bool:
     """Return whether each failure scenario that ``--only`` selects has passed with the recommended change."""
     after = assessment.tested_with_fix
     is_complete = {failure.name for failure in after} >= _selected(assessment)
@@ -213,7 +216,7 @@ def early_end(assessment: Assessment) -> str:
             else "The cluster needs your attention"
         )
         reasons.append(f"{lead}: {assessment.stopped}")
-    elif assessment.in_place and assessment.ended != "complete":
+    elif assessment.in_place and assessment.ended not in ("complete", "running"):
         reasons.append("Check the cluster with outlast status, and add --resume to go on.")
     elif assessment.ended == "interrupted" and assessment.failure_verdicts and not assessment.place:
         reasons.append("Add --resume to go on.")
@@ -227,7 +230,7 @@ def unverified_advice(assessment: Assessment) -> str:
             "Follow the steps that outlast report prints, and assess again. The report then shows each failure before "
             "and after."
         )
-    if _fix_passed_selection(assessment):
+    if has_fix_passed_selection(assessment):
         return "Run the same command without --only or --last-failed, to verify it on the whole list."
     return "Apply it to a copy of your files, and assess that before you roll it out."
 
@@ -238,6 +241,15 @@ def untested_by_reason(assessment: Assessment) -> dict[str, list[str]]:
     for item in assessment.not_tested:
         groups.setdefault(item.reason, []).append(item.what)
     return groups
+
+
+def is_left_out(reason: str) -> bool:
+    """Return whether the reason why something was not tested is the user's own selection."""
+    return reason.endswith(_LEFT_OUT)
+
+
+def describe_left_out(items: Sequence[str], reason: str) -> str:
+    return f"{count(len(items), 'failure')} that {reason.removesuffix(_LEFT_OUT)} left out"
 
 
 def simulation_note(assessment: Assessment) -> str:

@@ -28,6 +28,7 @@ from outlast._internal.assess.report.wording import seconds
 from outlast._internal.results.history.assessment import Assessment, FindingKind, TestedFailure
 from outlast._internal.results.report.lines import Lines, Span
 
+_ROWS_MAX: Final = 14
 _PASSED_ROWS_MAX: Final = 3
 """If more scenarios than this passed with nothing to report, they share one row. So do fewer, if space is short.
 
@@ -36,19 +37,21 @@ This limit does not apply to an assessment of the user's program.
 _EMPTY: Final = ("", "")
 
 
-def add_summary_table(out: Lines, assessment: Assessment, rows_max: int) -> None:
-    """Add the table, with at most ``rows_max`` rows for individual failures. Failed rows come first."""
+def add_summary_table(out: Lines, assessment: Assessment) -> None:
+    """Add the table, the failed rows first. It is left out if it would only repeat that everything passed."""
     objectives = assessment.objectives
     rows = recovery_rows(assessment, windows=objectives.rpo_s is not None)
     if not rows and not assessment.tested_with_fix:
         return
     worse = setbacks(assessment)
     passed = [row for row in rows if _is_unremarkable(row) and row.failure.name not in worse]
-    if (len(passed) <= _PASSED_ROWS_MAX or assessment.program) and len(rows) <= rows_max:
+    if (len(passed) <= _PASSED_ROWS_MAX or assessment.program) and len(rows) <= _ROWS_MAX:
         passed = []
     notable = [row for row in rows if row not in passed]
+    if not notable and not assessment.tested_with_fix and not any(row.failure.guesses for row in rows):
+        return
     new = [failure for failure in only_with_fix(assessment) if failure.fails_with or not rows]
-    guesses = guess_marks(row.failure for row in (*notable[:rows_max], *passed))
+    guesses = guess_marks(row.failure for row in (*notable[:_ROWS_MAX], *passed))
     singles = [_row(row, assessment, guesses) for row in notable]
     singles += [_row_with_fix_only(failure, assessment) for failure in new]
     table = [
@@ -57,16 +60,16 @@ def add_summary_table(out: Lines, assessment: Assessment, rows_max: int) -> None
             (text, "dim")
             for text in ("Your objective", rpo_objective(objectives), rto_objective(objectives), "")
         ],
-        *singles[:rows_max],
+        *singles[:_ROWS_MAX],
     ]
-    if hidden := len(singles[rows_max:]):
-        failed = sum(row.failed for row in notable[rows_max:])
+    if hidden := len(singles[_ROWS_MAX:]):
+        failed = sum(row.failed for row in notable[_ROWS_MAX:])
         table.append([(f"{hidden} more ({failed} failed): see the report", "yellow"), _EMPTY, _EMPTY, _EMPTY])
     if passed:
         table.append(_collapsed([row.failure for row in passed], assessment, guesses, are_all=not notable))
     out.line()
     add_columns(out, table if assessment.tested_with_fix else [cells[:-1] for cells in table])
-    shown = [row.failure for row in notable[:rows_max]]
+    shown = [row.failure for row in notable[:_ROWS_MAX]]
     names = {failure.name for failure in (*shown, *new)}
     shown += [failure for failure in assessment.tested_with_fix if failure.name in names]
     if not all(failure.outage_ended for failure in shown):

@@ -19,23 +19,17 @@ def list_evidence(finding: AssessedFinding) -> dict[str, list[str]]:
     return {label: texts for label, texts in fields.items() if texts}
 
 
-def summarise_evidence(finding: AssessedFinding) -> str:
-    """Return the proved lines, or else the best suspect, or ""."""
-    texts = _describe_suspects(finding)
-    if not texts:
-        return ""
-    if finding.suspects[0].is_proved:
-        return f"Proved cause: {' '.join(texts)}"
-    return f"Suspect, not proved: {texts[0]}"
-
-
-def _describe_suspects(finding: AssessedFinding) -> list[str]:
-    """Describe the same line on several hosts once."""
+def group_suspects(finding: AssessedFinding) -> list[list[SuspectLine]]:
+    """Group the copies of a line on several hosts."""
     copies: dict[tuple[str, str, str], list[SuspectLine]] = {}
     for suspect in finding.suspects:
         copies.setdefault((Path(suspect.file).name, suspect.text, suspect.reason), []).append(suspect)
+    return list(copies.values())
+
+
+def _describe_suspects(finding: AssessedFinding) -> list[str]:
     texts = []
-    for first, *others in copies.values():
+    for first, *others in group_suspects(finding):
         text = first.place
         if others:
             text += f" (and {plural(len(others), 'other place')})"

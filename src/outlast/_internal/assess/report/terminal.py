@@ -5,6 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Sequence
 from itertools import accumulate
+from pathlib import Path
 from typing import Final
 
 from rich.console import Console
@@ -15,31 +16,35 @@ from outlast._internal.assess.report.changes import (
     same_edits,
     steps_after_patch,
     steps_before_patch,
-    steps_of,
 )
+from outlast._internal.assess.report.closing import print_closing_summary
 from outlast._internal.assess.report.columns import add_columns
 from outlast._internal.assess.report.comparison import add_comparison
 from outlast._internal.assess.report.duties import duty_names
 from outlast._internal.assess.report.duty_table import add_duty_table, duty_items
 from outlast._internal.assess.report.exceptions import (
+    ACCEPT_WAITS,
     acceptance_notes,
+    intended_waits,
     is_downtime_excused,
     notes_besides_waits,
 )
 from outlast._internal.assess.report.findings import FindingEntry, finding_entries, rerun_result
 from outlast._internal.assess.report.guesses import add_guesses, guess_marks, with_guesses
-from outlast._internal.assess.report.headline import add_headline
+from outlast._internal.assess.report.headline import add_early_end, add_headline
 from outlast._internal.assess.report.inconclusive import INCONCLUSIVE_RUNS, describe_inconclusive_runs
-from outlast._internal.assess.report.labels import change_heading, proof_text
+from outlast._internal.assess.report.labels import change_heading, proof_text, tested_failures_passed
 from outlast._internal.assess.report.recovery import (
     footnotes,
     recovery_rows,
     rpo_objective,
     rto_objective,
 )
-from outlast._internal.assess.report.screen import LABEL_WIDTH, one_screen
 from outlast._internal.assess.report.setbacks import setback_lines
 from outlast._internal.assess.report.summary import (
+    describe_left_out,
+    early_end,
+    is_left_out,
     simulation_note,
     untested_by_reason,
     unverified_advice,
@@ -56,13 +61,17 @@ from outlast._internal.assess.report.with_fix import (
     other_problem,
 )
 from outlast._internal.assess.report.wording import listed, sentence
+from outlast._internal.base.lab_differences import described
 from outlast._internal.results.history.assessment import Assessment, ConfigChange, TriedRemedy
+from outlast._internal.results.history.coverage import HostDuty
 from outlast._internal.results.history.programs import OUTPUT_FILE
+from outlast._internal.results.report.advice import advice_parts
 from outlast._internal.results.report.lab_differences import add_differences
-from outlast._internal.results.report.lines import WIDTH_MAX, Lines, Span
+from outlast._internal.results.report.lines import WIDTH_MAX, Lines, Span, wrap
 from outlast._internal.results.report.markdown import MarkdownLines
 from outlast._internal.results.report.review import add_review
 
+_LABEL_WIDTH: Final = 11
 _LIST_CHARS_MAX: Final = 130
 _REASON_CHARS_MAX: Final = 45
 _BULLET: Final = ("   - ", "dim")
@@ -71,8 +80,10 @@ _DIFF_STYLES: Final = {"file": "bold", "hunk": "cyan", "added": "green", "remove
 
 def print_assessment(console: Console, assessment: Assessment, *, verbose: bool = False) -> None:
     """Print an assessment. ``verbose`` adds timelines, the diff of each fix, and the commands for reruns."""
-    out = Lines(console, 3, LABEL_WIDTH)
+    out = Lines(console, 3, _LABEL_WIDTH)
     _full_report(out, assessment, verbose)
+    if Path(assessment.page).is_file():
+        out.line(("Page: ", "dim"), (assessment.page, ""))
     if verbose and assessment.replay:
         out.line(("Repeat: ", "dim"), (assessment.replay, ""))
     if assessment.store:
@@ -85,69 +96,82 @@ def markdown(assessment: Assessment) -> str:
     """Return the report for the summary of a CI job."""
     out = MarkdownLines()
     _full_report(out, assessment, verbose=False)
+    if assessment.page:
+        out.prose(f"The timeline and the logs of each run are in {assessment.page}.")
     return out.text()
 
 
 def print_assessment_summary(console: Console, assessment: Assessment, reference: str) -> None:
-    """Print a short summary with the verdict and the main results, followed by the patch.
+    """Print the main results, the patch and then the closing summary. The full report has the details.
 
     Args:
         reference: The argument with which ``outlast report`` finds the assessment.
     """
-    out = _program_summary(console, assessment) if assessment.program else one_screen(console, assessment)
-    if remedy := assessment.recommendation:
-        _patch(out, assessment, remedy.changes)
-    add_before_after(out, assessment)
-    out.line()
-    for note in notes_besides_waits(assessment):
-        out.prose(note)
-    out.line(("Full report: ", "dim"), (f"outlast report {shlex.quote(reference)}", ""))
-    out.print()
-
-
-def _program_summary(console: Console, assessment: Assessment) -> Lines:
-    """Return the summary for an assessment of the user's program.
-
-    It is not shortened to one screen, because such an assessment tests few failures and truncated advice
-    would be useless.
-    """
-    out = Lines(console, 3, LABEL_WIDTH)
+    out = Lines(console, 3, _LABEL_WIDTH)
     out.width = min(out.width, WIDTH_MAX)
-    add_headline(out, assessment)
-    add_differences(out, assessment.differences)
-    add_summary_table(out, assessment, len(assessment.tested))
-    for failure in assessment.tested:
-        out.prose(sentence(failure.note), "yellow", (f"{failure.name}: ", "yellow"))
+    if not assessment.only:  # the matrix of a few steps is nearly empty
+        add_duty_table(out, assessment.coverage)
+    add_summary_table(out, assessment)
     add_comparison(out, assessment)
+    add_before_after(out, assessment)
+    if not tested_failures_passed(assessment) and assessment.verdict != "fail":
+        _doubts(out, assessment)
+    else:
+        _inconclusive_runs(out, assessment)
+    if assessment.program:
+        _code_advice(out, assessment)
+    if remedy := assessment.recommendation:
+        _patch(out, assessment, remedy)
+    notes = list(notes_besides_waits(assessment))
+    if notes or intended_waits(assessment):
+        out.line()
+    _accept_waits(out, assessment)
+    for note in notes:
+        out.prose(note)
+    if "\n" in early_end(assessment):
+        out.line()
+        add_early_end(out, assessment)
+    out.print()
+    print_closing_summary(console, assessment, reference)
+
+
+def _doubts(out: Lines, assessment: Assessment) -> None:
+    """Add whatever may explain why there is no verdict."""
+    if differences := described(assessment.differences):
+        out.heading("Differences from your files")
+    for text in differences:
+        out.prose(text, lead=("   - ", "yellow"))
+    steps = {failure.name for failure in assessment.tested}
+    _unproved_duties(out, [cell for cell in assessment.coverage if not assessment.only or cell.step in steps])
+    _limits(out, assessment, verbose=False)
+
+
+def _code_advice(out: Lines, assessment: Assessment) -> None:
+    """Add the advice that has code to paste. For a program, it takes the place of a patch."""
     for entry in finding_entries(assessment):
-        _finding(out, entry, verbose=False, is_programs=True)
-    _limits(out, assessment, verbose=True)
-    return out
+        if entry.fails and any(is_code for is_code, _text in advice_parts(entry.advice)):
+            out.heading(f"{entry.number}. {entry.title}: {entry.finding.failure}")
+            out.add_advice("Advice", entry.advice)
 
 
-def _patch(out: Lines, assessment: Assessment, changes: Sequence[ConfigChange]) -> None:
-    """Add the recommended change's diffs, or its manual steps if it has no diff.
+def _accept_waits(out: Lines, assessment: Assessment) -> None:
+    """Add the option that accepts the outages which are by design, so that it can be pasted into a shell."""
+    if names := intended_waits(assessment):
+        out.prose(ACCEPT_WAITS)
+        rows = wrap(" ".join(names), out.width - len("   --accept  \\"))
+        for row in " \\\n".join(f"   --accept {row.replace(' ', ',')}" for row in rows).splitlines():
+            out.line((row, ""))
 
-    The steps for running hosts can fill many screens, so after a diff the summary normally refers to the full
-    report for them.
-    """
-    if not any(change.diff for change in changes):
-        _steps(out, steps_of(changes))
-        return
-    # Only an assessment in labs needs this pointer to the steps. For the user's own cluster, the "Next" field points to
-    # the steps. For a copy of the cluster, the steps are printed below.
-    if steps_of(changes) and not assessment.place:
-        out.field(
-            "Roll out", "A running cluster needs more than the patch: follow the steps in the full report."
-        )
-    out.line()
-    _steps(out, steps_before_patch(changes))
-    if command := apply_command(assessment):
-        out.line((command, ""))
-    _diffs(out, changes, verbose=False)
-    # For a scratch copy on Docker or Kubernetes, part of the fix may be in the manual steps and not in the diff.
-    if assessment.place and not assessment.in_place:
-        _steps(out, steps_after_patch(changes))
+
+def _patch(out: Lines, assessment: Assessment, remedy: TriedRemedy) -> None:
+    """Add the recommended change with its cost and its diffs. The steps for running hosts can fill many screens."""
+    out.heading(f"{change_heading(remedy)} ({proof_text(remedy)})")
+    out.field("Result", rerun_result(remedy))
+    out.field("Cost", sentence(remedy.cost))
+    if not remedy.verified:
+        out.field("Next", unverified_advice(assessment))
+    out.command("Patch", assessment.patch_file)
+    _diffs(out, remedy.changes, verbose=False)
 
 
 def _full_report(out: Lines, assessment: Assessment, verbose: bool) -> None:
@@ -171,15 +195,19 @@ def _full_report(out: Lines, assessment: Assessment, verbose: bool) -> None:
 
 def _duties(out: Lines, assessment: Assessment, verbose: bool) -> None:
     add_duty_table(out, assessment.coverage)
-    if items := duty_items(assessment.coverage):
-        out.heading("Duties not proved")
-        for lead, text in items:
-            out.prose(text, lead=lead)
+    _unproved_duties(out, assessment.coverage)
     proved = [cell for cell in assessment.coverage if cell.state == "proved" and cell.reason]
     if verbose and proved:
         out.heading("Evidence for the proved duties")
         for cell in proved:
             out.prose(f"{duty_names([cell])}: {sentence(cell.reason)}", lead=_BULLET)
+
+
+def _unproved_duties(out: Lines, coverage: Sequence[HostDuty]) -> None:
+    if items := duty_items(coverage):
+        out.heading("Duties not proved")
+    for lead, text in items:
+        out.prose(text, lead=lead)
 
 
 def _recovery_table(out: Lines, assessment: Assessment, verbose: bool) -> None:
@@ -236,7 +264,8 @@ def _finding(out: Lines, entry: FindingEntry, verbose: bool, *, is_programs: boo
         _timeline(out, entry)
     if is_programs:
         out.add_advice("Advice", entry.advice)
-        out.command("Output", finding.store and f"{finding.store}/{OUTPUT_FILE}")
+        if not isinstance(out, MarkdownLines):  # a CI job's files are gone, but its page has the output
+            out.command("Output", finding.store and f"{finding.store}/{OUTPUT_FILE}")
     elif finding.remedy is None:
         out.field(
             "No fix", sentence(finding.no_remedy) if entry.fails or finding.remaining_risk or verbose else ""
@@ -326,11 +355,15 @@ def _several(items: Sequence[str], verbose: bool) -> str:
     return "; ".join([*items[:shown], *more])
 
 
-def _limits(out: Lines, assessment: Assessment, verbose: bool) -> None:
+def _inconclusive_runs(out: Lines, assessment: Assessment) -> None:
     if inconclusive := describe_inconclusive_runs(assessment):
         out.heading(INCONCLUSIVE_RUNS)
     for text in inconclusive:
         out.prose(text, lead=("   - ", "yellow"))
+
+
+def _limits(out: Lines, assessment: Assessment, verbose: bool) -> None:
+    _inconclusive_runs(out, assessment)
     if assessment.warnings:
         out.heading("Warnings")
     for warning in assessment.warnings:
@@ -345,7 +378,9 @@ def _limits(out: Lines, assessment: Assessment, verbose: bool) -> None:
     is_brief = assessment.verdict == "fail" and not verbose
     unexplained: list[str] = []
     for reason, items in untested_by_reason(assessment).items():
-        if is_brief and len(reason) > _REASON_CHARS_MAX:
+        if is_left_out(reason) and len(items) > 1 and not verbose:
+            out.prose(describe_left_out(items, reason), lead=_BULLET)
+        elif is_brief and len(reason) > _REASON_CHARS_MAX:
             unexplained += items
         else:
             out.prose(_several(items, verbose) + (f" ({reason})" if reason else ""), lead=_BULLET)

@@ -65,6 +65,7 @@ _PUBLIC: Final = re.compile(
     r"|host|server|node|bucket|container|account|slot|database|db|ciphers?|label|image)s?_$"
     r"|(?:name|sum|[ug]uid|file|path|dir)_$"
 )
+_PASSWORD_FILE: Final = re.compile(r"pass|pwd|userlist|secret|token|pcp\.conf|key$|\.(pem|crt)$|^id_")
 
 
 @functools.lru_cache(maxsize=1024)
@@ -102,3 +103,8 @@ def names_password(name: str) -> bool:
 def _normalised(name: str) -> str:
     spelled = re.sub(r"(?i)s3.key", "access_key", name)
     return "_".join(["", *re.findall(r"[A-Z]?[a-z]+|[A-Z]+(?![a-z])", spelled), ""]).lower()
+
+
+def is_password_file(path: str, text: str) -> bool:
+    """Return whether a file may consist of passwords or keys, so that no line of it can be shown."""
+    return bool(_PASSWORD_FILE.search(path.rpartition("/")[2])) or len(text.split()) <= 1

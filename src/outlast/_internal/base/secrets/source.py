@@ -22,6 +22,7 @@ _QUOTED: Final = re.compile(
 _BARE: Final = re.compile(r"""(?!['"])(?>(?:\\[^'"\n]|[^\s'"\\]++|\\?['"]++(?=\w))+)""")
 _PREFIXED: Final = re.compile(r".'[^\s'][^'\n]{,200}'(?!\w)")
 """Matches a string with a prefix, as the shell, Python and SQL write it."""
+_TIMESTAMP: Final = re.compile(r"^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d[\d.,]* ")
 _LOG_PREFIX_END: Final = re.compile(
     r"""(?: \b(?:TRACE|DEBUG|INFO|NOTICE|LOG|DETAIL|WARN|WARNING|ERROR|FATAL)\]?:?
     | \d:\d\d:\d\d[\d.,:+Z-]*+\]? | \[\d++\]:?  # a time, a process
@@ -106,8 +107,12 @@ class SourceText:
         return len(self.text) if end < 0 else end
 
     def before(self, position: int) -> str:
-        """Return the text of the line before `position`, at most `_CONTEXT_CHARS` characters."""
-        return self.text[max(0, position - _CONTEXT_CHARS) : position].rpartition("\n")[2]
+        """Return the text of the line before `position`, at most `_CONTEXT_CHARS` characters.
+
+        A log's timestamp is left out, because a program may have printed a line of a file after it.
+        """
+        before = self.text[max(0, position - _CONTEXT_CHARS) : position].rpartition("\n")[2]
+        return _TIMESTAMP.sub("", before) if self.is_message else before
 
     def after(self, position: int) -> str:
         """Return the text of the line from `position` on, at most `MAX_VALUE_CHARS` characters."""

@@ -250,7 +250,7 @@ class Assessment:
         cluster: A one-line description of the cluster: manager, versions, nodes and synchronous mode.
         store: The directory with the drill files, the runs and this result.
         replay: The command that repeats the assessment.
-        ended: Why the assessment ended.
+        ended: Why the assessment ended. ``running`` is reported, but never stored.
         warnings: Assumptions, and remarks on the configuration or the simulation.
         differences: How the labs differed from the user's files. A difference that can affect the results (its
             ``decisive`` field is true) rules out a pass, unless ``differences_accepted`` is true.
@@ -293,7 +293,7 @@ class Assessment:
     warnings: tuple[str, ...] = ()
     recommendation: TriedRemedy | None = None
     sources: tuple[str, ...] = ()
-    ended: Literal["complete", "budget", "interrupted", "stopped", "exitfirst"] = "complete"
+    ended: Literal["complete", "budget", "interrupted", "stopped", "exitfirst", "running"] = "complete"
     started: str = ""
     duration_s: float = 0.0
     differences: tuple[LabDifference, ...] = ()

@@ -115,7 +115,7 @@ class Lines:
 
 def wrap(text: str, width: int) -> list[str]:
     """Wrap text to ``width`` columns, breaking only at spaces. A word that is longer than that is not broken."""
-    # Keep a number and its unit, such as "5.7 s", on one line.
-    text = re.sub(r"(?<=\d) (?=m?s\b)", _NO_BREAK, literal(" ".join(text.split())))
+    # Keep a number and its unit, such as "5.7 s", on one line, and --accept with its value.
+    text = re.sub(r"(?<=\d) (?=m?s\b)|(?<=add --accept) ", _NO_BREAK, literal(" ".join(text.split())))
     rows = textwrap.wrap(text, max(width, _TEXT_WIDTH_MIN), break_long_words=False, break_on_hyphens=False)
     return [row.replace(_NO_BREAK, " ") for row in rows]

@@ -52,16 +52,19 @@ def call_lines(calls: Sequence[TracedCall]) -> list[str]:
     for call in calls:
         if call.at_s < 0 and not call.steps:
             continue
-        result = "no exit code" if call.exit_code is None else f"exit code {call.exit_code}"
-        if call.last_s > call.at_s:
-            result += f", and again until {call.last_s:.1f} s"
-        lines.append(
-            f"  {call.at_s:6.1f} s  {call.host}  {shlex.join([call.path, *call.arguments])}: {result}"
-        )
+        lines.append(f"  {call.at_s:6.1f} s  {call.host}  {describe_call(call)}")
         for step in call.steps:
             lines.append(f"{'':12}line {step.line} {step.outcome}: {step.text}")
             lines += [f"{'':14}| {line}" for line in step.error_output]
     return lines
+
+
+def describe_call(call: TracedCall) -> str:
+    """Return a call's command and its result."""
+    result = "no exit code" if call.exit_code is None else f"exit code {call.exit_code}"
+    if call.last_s > call.at_s:
+        result += f", and again until {call.last_s:.1f} s"
+    return f"{shlex.join([call.path, *call.arguments])}: {result}"
 
 
 def explaining_lines(
@@ -74,7 +77,9 @@ def explaining_lines(
         for step in call.steps:
             if strength := ranking.strength(call, step):
                 # Of two failures, the earlier may have caused the later. An inner script ends before its caller.
-                ranked.append(((strength, step.at_s + step.duration_s, -call.at_s), _script_line(call, step)))
+                ranked.append(
+                    ((strength, step.at_s + step.duration_s, -call.at_s), describe_step(call, step))
+                )
     lines: dict[tuple[str, str, int], ScriptLine] = {}
     for _, line in sorted(ranked, key=lambda entry: entry[0]):
         lines.setdefault((line.host, line.path, line.line), line)
@@ -98,11 +103,12 @@ def notable_sentences(calls: Sequence[TracedCall], faults: Sequence[FaultReport]
     sentences = [line.sentence for line in explaining_lines(calls, faults, ScriptSymptom())]
     for call in calls:
         if call.at_s >= 0:
-            sentences += [_script_line(call, step).sentence for step in call.steps if step.stopped_unit]
+            sentences += [describe_step(call, step).sentence for step in call.steps if step.stopped_unit]
     return list(dict.fromkeys(sentences))[:LINES_MAX]
 
 
-def _script_line(call: TracedCall, step: TracedStep) -> ScriptLine:
+def describe_step(call: TracedCall, step: TracedStep) -> ScriptLine:
+    """Return what a line of a script did."""
     sentence = f"On {call.host}, line {step.line} of {call.path} {step.outcome}"
     if step.stopped_unit and call.arguments:
         sentence += f" when it was called with `{shlex.join(call.arguments)}`"

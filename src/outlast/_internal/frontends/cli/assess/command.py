@@ -290,20 +290,17 @@ def _assess_with_file(
     remember_junit_file(merged.options.junit_file)
     unused = f"; this command overrides or does not use: {', '.join(merged.unused)}" if merged.unused else ""
     ERR.print(literal_text(f"assess: read {file}{unused}"))
-    with merged.locating_errors():
-        code = _assess(
-            merged.sources, merged.program, merged.options, replace(typed, seed=merged.options.seed)
-        )
-    if code and not merged.options.review_only:
+    if not merged.options.review_only:
         setting = (
             "workload.command.KEY=VALUE is 'KEY: VALUE'"
             if merged.program
             else "KEY=VALUE goes under 'cluster'"
         )
-        ERR.print(
-            literal_text(f"assess: in {file}, --accept NAME is an entry of 'accept', and --set {setting}")
+        ERR.print(literal_text(f"assess: there, --accept NAME is an entry of 'accept', and --set {setting}"))
+    with merged.locating_errors():
+        return _assess(
+            merged.sources, merged.program, merged.options, replace(typed, seed=merged.options.seed)
         )
-    return code
 
 
 def _assess(

@@ -70,7 +70,7 @@ async def run_assessment(arguments: AssessArguments, options: AssessOptions) -> 
         html_file=options.html_file,
         junit_file=options.junit_file,
         as_json=options.as_json,
-        is_new=True,
+        brief=True,
     )
     write_assessment_sarif(assessment, listener.review, options.sarif_file)
     return INTERRUPTED if assessment.ended == "interrupted" else code

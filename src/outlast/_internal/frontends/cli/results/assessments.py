@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast._internal.assess.report import document, html, junit, print_assessment
+from outlast._internal.assess.report.closing import print_closing_summary
 from outlast._internal.assess.report.terminal import markdown, print_assessment_summary
 from outlast._internal.drill.run.lookup import run_reference
 from outlast._internal.frontends.cli.console import ERR, OUT
@@ -27,21 +28,40 @@ def show_assessment(
     junit_file: str | None,
     as_json: bool,
     as_text: bool = True,
-    is_new: bool = False,
+    brief: bool = False,
+    folder: Path | None = None,
 ) -> int:
     """Write the requested report files, print the assessment as JSON or text, and return the verdict's exit code.
 
     Args:
-        is_new: Whether this command has just run the assessment. The text is then only a summary, unless ``-v`` was
-            given, and the stored page is up to date.
+        brief: Whether the text is only a summary, unless ``-v`` was given.
+        folder: The directory from which an earlier assessment was loaded. It may have been moved or copied there.
     """
-    if as_text and not as_json:  # print first, because writing a file may fail
-        if is_new and not MANNER.verbose:
-            print_assessment_summary(OUT, assessment, run_reference(assessment.store))
-        else:
-            print_assessment(OUT, assessment, verbose=MANNER.verbose)
+    try:
+        _write_files(assessment, html_file, junit_file, folder)
+    finally:  # the text comes last, and also if a file cannot be written
+        if as_text and not as_json:
+            _print_text(assessment, brief=brief)
+    if as_json:
+        print_json(document(assessment))
+    return EXIT_CODES[assessment.verdict]
+
+
+def _print_text(assessment: Assessment, *, brief: bool) -> None:
+    if not brief:
+        print_assessment(OUT, assessment, verbose=MANNER.verbose)
+    elif MANNER.verbose:
+        print_assessment(OUT, assessment, verbose=True)
+        print_closing_summary(OUT, assessment, run_reference(assessment.store))
+    else:
+        print_assessment_summary(OUT, assessment, run_reference(assessment.store))
+
+
+def _write_files(
+    assessment: Assessment, html_file: str | None, junit_file: str | None, folder: Path | None
+) -> None:
     write_junit(junit_file, lambda: junit(assessment))
-    page = cache(lambda: _read_page(assessment) if is_new else html(assessment))
+    page = cache(lambda: html(replace(assessment, store=str(folder))) if folder else _read_page(assessment))
     if directory := reports_directory():
         _write_summary_and_patch(directory, assessment)
         write_file(str(directory / _PAGE), page())
@@ -50,9 +70,6 @@ def show_assessment(
 
         write_html(Path(html_file), page())
         ERR.print(literal_text(f"written: {html_file}"))
-    if as_json:
-        print_json(document(assessment))
-    return EXIT_CODES[assessment.verdict]
 
 
 def _read_page(assessment: Assessment) -> str:

@@ -136,6 +136,7 @@ def report(stores: Sequence[str], html_file: str | None, as_json: bool, junit_fi
             junit_file=junit_file,
             as_json=as_json,
             as_text=html_file is None,
+            folder=folder,
         )
     if len(stores) == 1 and (folder := directory_with(SUITE_FILE, stores[0])) is not None:
         return _report_suite(folder, html_file, junit_file, as_json)

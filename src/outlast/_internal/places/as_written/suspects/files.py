@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast._internal.base.secrets import hide
+from outlast._internal.base.secrets.names import is_password_file
 from outlast._internal.base.secrets.variables import defined_secrets
 from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
 from outlast._internal.deployment.model.deployment import Deployment
@@ -26,7 +27,6 @@ _SETTING: Final = re.compile(
 _COMMENT: Final = re.compile(r"^\s*(?:#(?!!/)|;(?!;)).*|\s+#[^'\"]*$")
 _CONTINUED: Final = re.compile(r"\b(if|then|else|fi|do|done|case|esac)\b|<<|[\\{}()|&;]$(?<!\w[})])")
 _SECTION: Final = re.compile(r"\[([\w .-]+)\]")
-_PASSWORD_FILE: Final = re.compile(r"pass|pwd|userlist|secret|token|pcp\.conf|key$|\.(pem|crt)$|^id_")
 
 
 @dataclass(frozen=True, slots=True)
@@ -158,9 +158,8 @@ def _read_file(host: str, path: str, file: HostFile, programs: tuple[str, ...], 
     text = _read_text(file.origin)
     raw = split_lines(text)
     is_script = text.startswith("#!") or path.endswith(".sh")
-    is_password_file = _PASSWORD_FILE.search(Path(path).name) or len(text.split()) == 1
     secrets = defined_secrets(path, text) if is_script else []
-    public = set() if is_password_file else set(split_lines(hide(text, secrets)))
+    public = set() if is_password_file(path, text) else set(split_lines(hide(text, secrets)))
     return LinedFile(host, path, file.origin, programs, is_script, role, list(_parse(raw, public)))
 
 

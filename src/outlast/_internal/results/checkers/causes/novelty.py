@@ -66,7 +66,7 @@ class _Templates:
         if key not in self._seen:
             template = self._masked.sub("#", f"{excerpt.log} {self._redact(excerpt.text)}")
             digest = hashlib.blake2s(template.encode(), digest_size=4).hexdigest()
-            self._seen[key] = digest, _severity(excerpt.text)
+            self._seen[key] = digest, severity_of(excerpt.text)
         digest, severity = self._seen[key]
         at_s = round(seconds_between(self._start_ns, excerpt.at_ns), 3)
         lasted_s = round(max(0.0, seconds_between(excerpt.at_ns, excerpt.last_ns)), 3)
@@ -176,7 +176,8 @@ def _merge_repeats(logged: Iterable[QuotedLogLine]) -> list[QuotedLogLine]:
     return lines
 
 
-def _severity(text: str) -> Severity:
+def severity_of(text: str) -> Severity:
+    """Return how bad a log line is, by its words."""
     is_error = _ERROR.search(text)
     if not (is_error or _WARNING.search(text)) or _ROUTINE.search(text):
         return Severity.INFO

@@ -35,6 +35,7 @@ from outlast._internal.results.report.html.lanes import (
     fault_lane,
     lock_lanes,
     node_lanes,
+    program_lane,
     promotions,
 )
 from outlast._internal.results.report.html.series import Series, bucket_width_s, series
@@ -133,11 +134,26 @@ class Chart:
         marks = [(kind, meaning) for kind, meaning in _KEY.items() if kind in kinds]
         return [*marks, ("idle", self.idle.title)] if self.idle else marks
 
+    @property
+    def rates(self) -> dict[str, object]:
+        """The operations per second in each time bucket, for the figures under the pointer."""
+        if self.series is None:
+            return {}
+        kinds = ("kept", "lost", "refused", "unknown")
+        rates = {kind: getattr(self.series, kind).round(2).tolist() for kind in kinds}
+        return {"start": self.series.start_s, "width": self.series.width_s, **rates}
 
-def run_chart(data: ChartData) -> Chart:
-    """Return the chart of the whole run."""
+
+def run_chart(data: ChartData, ident: str = "run", *, is_detailed: bool = True) -> Chart:
+    """Return the chart of the whole run. Only a detailed one has the high-resolution curves, which are large."""
     frame = TimeFrame(0.0, data.end_s)
-    return _chart(data, "run", frame, whole=True, curves=True)
+    return _chart(data, ident, frame, whole=True, curves=True, is_detailed=is_detailed)
+
+
+def part_frame(data: ChartData, start_s: float, end_s: float) -> TimeFrame:
+    """Return a period of the run with a margin on each side."""
+    margin_s = max(0.2, (end_s - start_s) * 0.12)
+    return TimeFrame(max(0.0, start_s - margin_s), min(data.end_s, end_s + margin_s))
 
 
 def part_chart(data: ChartData, ident: str, start_s: float, end_s: float, *, curves: bool) -> Chart:
@@ -145,25 +161,27 @@ def part_chart(data: ChartData, ident: str, start_s: float, end_s: float, *, cur
 
     The throughput is drawn too if ``curves`` is set.
     """
-    margin_s = max(0.2, (end_s - start_s) * 0.12)
-    frame = TimeFrame(max(0.0, start_s - margin_s), min(data.end_s, end_s + margin_s))
-    return _chart(data, ident, frame, whole=False, curves=curves)
+    return _chart(data, ident, part_frame(data, start_s, end_s), whole=False, curves=curves)
 
 
 def outage_chart(data: ChartData, workload: str, start_s: float, end_s: float) -> Chart:
     """Return the chart of a workload's outage. It has only its writes, because standbys go on serving reads."""
+    if data.program_outage:
+        return part_chart(data, "outage", start_s, end_s, curves=True)
     shown = requests_of(data.history, workload) | data.times.lost
     only_writes = replace(data, times=replace(data.times, hidden=~shown))
     chart = part_chart(only_writes, "outage", start_s, end_s, curves=True)
     return replace(chart, panels=(replace(chart.panels[0], title="Writes"),))
 
 
-def _chart(data: ChartData, ident: str, frame: TimeFrame, *, whole: bool, curves: bool) -> Chart:
+def _chart(
+    data: ChartData, ident: str, frame: TimeFrame, *, whole: bool, curves: bool, is_detailed: bool = False
+) -> Chart:
     width_s = bucket_width_s(frame.seconds, BUCKETS_MAX if whole else PART_BUCKETS_MAX)
     coarse = series(data.times, frame.start_s, frame.end_s, width_s)
     fine = None
     fine_width_s = bucket_width_s(frame.seconds, BUCKETS_MAX * FINE_TIMES)
-    if whole and len(data.times.end_s) / max(1.0, frame.seconds / fine_width_s) >= FINE_SERIES_OPS:
+    if is_detailed and len(data.times.end_s) / max(1.0, frame.seconds / fine_width_s) >= FINE_SERIES_OPS:
         fine = series(data.times, frame.start_s, frame.end_s, fine_width_s)
     panels = [throughput_panel(frame, coarse, fine)] if curves else []
     if whole:
@@ -180,7 +198,12 @@ def _chart(data: ChartData, ident: str, frame: TimeFrame, *, whole: bool, curves
         bands=tuple(fault_bars(data, frame)),
         marks=tuple(promotions(data, frame)),
         panels=tuple(panels),
-        lanes=(*fault_lane(data, frame), *node_lanes(data, frame), *lock_lanes(data, frame)),
+        lanes=(
+            *fault_lane(data, frame),
+            *program_lane(data, frame),
+            *node_lanes(data, frame),
+            *lock_lanes(data, frame),
+        ),
         series=coarse,
         idle=after_workload(data, frame),
     )

@@ -5,14 +5,20 @@ They show each node's role, faults and lost writes, and which node was the leade
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Final
 
-from outlast._internal.base.wording import plural
+import numpy as np
+
+from outlast._internal.base.wording import plural, rounded_seconds
+from outlast._internal.results.checkers.availability.command import ENDED
 from outlast._internal.results.checkers.availability.moments import held_until_ns
+from outlast._internal.results.checkers.availability.outage import Gap
 from outlast._internal.results.checkers.durability.split_brain import TwoWriters
 from outlast._internal.results.checkers.durability.writes import seconds_in
 from outlast._internal.results.history.history import FaultRecord, History
+from outlast._internal.results.history.op import Outcome
 from outlast._internal.results.report.fault_report import ending_note
 from outlast._internal.results.report.html.axes import TimeFrame
 from outlast._internal.results.report.html.losses import LossGroup
@@ -22,6 +28,7 @@ from outlast._internal.results.report.nodes import lock_stretches, node_names, s
 
 BANDS_MAX: Final = 200
 IDLE_SHARE_MIN: Final = 0.005
+_EXITS_MAX: Final = 20
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,6 +67,7 @@ class ChartData:
         end_s: The time of the last recorded event.
         writers: The split-brain periods of all workloads, in which a replaced primary still acknowledged
             writes.
+        program_outage: The outage that decided the verdict on the user's program, or None.
     """
 
     history: History
@@ -68,6 +76,7 @@ class ChartData:
     end_s: float
     writers: tuple[TwoWriters, ...] = ()
     roles: RoleNames = DATABASE_ROLES
+    program_outage: Gap | None = None
 
 
 def run_end_s(history: History, times: OpTimes) -> float:
@@ -181,6 +190,40 @@ def fault_lane(data: ChartData, frame: TimeFrame) -> tuple[Lane, ...]:
             bars.append(replace(band, text=f"{band.text} · {', '.join(fault.targets)}"))
     placed = _packed(bars, first_row=0)
     return (Lane("Faults", tuple(placed), max(bar.row for bar in placed) + 1, "faults"),) if placed else ()
+
+
+def program_lane(data: ChartData, frame: TimeFrame) -> tuple[Lane, ...]:
+    """Return a tuple with the lane of the user's program, or () if the run had none."""
+    history = data.history
+    if not history.programs:
+        return ()
+    end_s = seconds_in(history, history.end_ns)
+    periods = [(0.0, end_s, "running", "running")]
+    if gap := data.program_outage:
+        from_s, until_s = seconds_in(history, gap.start_ns), seconds_in(history, gap.end_ns)
+        label = f"down · {'' if gap.ended else 'at least '}{rounded_seconds(gap.seconds)}"
+        periods = [(0.0, from_s, "running", "working"), (from_s, until_s, "loss", label)]
+        if gap.ended:
+            periods.append((until_s, end_s, "running", "working"))
+    bars = []
+    for start_s, stop_s, kind, label in periods:
+        if stop_s > start_s and frame.shows(start_s, stop_s):
+            title = f"your program: {label}, {start_s:.1f} to {stop_s:.1f} s"
+            bars.append(_bar(frame, start_s, stop_s, kind, label, title))
+    exits = _packed(list(_list_exits(history, frame)), first_row=1)
+    return (Lane("Your program", (*bars, *exits), max((bar.row for bar in exits), default=0) + 1, "program"),)
+
+
+def _list_exits(history: History, frame: TimeFrame) -> Iterator[Bar]:
+    """Yield a mark for each time that the program exited with an error."""
+    ops = history.ops
+    failed = np.flatnonzero(ops.f_is(ENDED) & ~ops.outcome_is(Outcome.OK))
+    for index in failed[:_EXITS_MAX].tolist():
+        at_s = seconds_in(history, int(ops.complete_ns[index]))
+        if frame.shows(at_s, at_s):
+            yield _bar(
+                frame, at_s, at_s, "writer", "exited", f"exited at {at_s:.1f} s: {ops.error_text(index)}"
+            )
 
 
 def _packed(bars: list[Bar], first_row: int) -> list[Bar]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Final
 
@@ -71,8 +71,13 @@ def story(
     end_s: float,
     load_end: LoadEnd | None = None,
     names: RoleNames = DATABASE_ROLES,
+    outages: Mapping[str, Gap] | None = None,
 ) -> tuple[NarrativeEvent, ...]:
-    """Return the run's events in time order. Role changes are truncated to keep the list near ``MOMENTS_MAX``."""
+    """Return the run's events in time order. Role changes are truncated to keep the list near ``MOMENTS_MAX``.
+
+    Args:
+        outages: The outages to describe, by workload. By default, they are measured with ``gaps``.
+    """
     told = [
         *_load(history, load_end),
         *(moment for fault in history.faults for moment in _fault(history, fault)),
@@ -82,7 +87,7 @@ def story(
         ),
         *_losses(losses),
         *_writers(history, writers),
-        *_outages(history),
+        *_outages(history, gaps(history) if outages is None else outages),
         *(_lock(history, end_s) if names == DATABASE_ROLES else ()),
         *_final(history, losses, end_s),
     ]
@@ -159,8 +164,8 @@ def _writers(history: History, writers: tuple[TwoWriters, ...]) -> Iterator[Narr
         )
 
 
-def _outages(history: History) -> Iterator[NarrativeEvent]:
-    own, new = gaps(history), longest_connect_gap(history)
+def _outages(history: History, own: Mapping[str, Gap]) -> Iterator[NarrativeEvent]:
+    new = longest_connect_gap(history)
     if new and new.seconds > SAME_OUTAGE_S + max((gap.seconds for gap in own.values()), default=0):
         yield NarrativeEvent(
             seconds_in(history, new.start_ns), "outage", "New connections stopped committing."
@@ -171,13 +176,15 @@ def _outages(history: History) -> Iterator[NarrativeEvent]:
     for workload, gap in own.items():
         if not history.faults:
             continue
-        which = f" for {workload}" if len(history.ops.f_names) > 1 else ""
+        which = f" for {workload}" if len(history.ops.f_names) > 1 or history.programs else ""
         yield NarrativeEvent(
             seconds_in(history, gap.start_ns),
             "outage",
             f"Downtime began{which}.",
         )
         ending = f"Writes resumed{which}" if gap.ended else f"Writes had still not resumed{which}"
+        if history.programs:
+            ending = "Your program recovered" if gap.ended else "Your program had still not recovered"
         yield NarrativeEvent(
             seconds_in(history, gap.end_ns),
             "outage",

@@ -6,6 +6,7 @@ import base64
 import hashlib
 import json
 import re
+import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -23,18 +24,14 @@ from outlast._internal.base.wording import joined, percent_beside, plural, secon
 from outlast._internal.results.checkers.base import Evidence
 from outlast._internal.results.checkers.causes.cause import Cause
 from outlast._internal.results.checkers.definition import definition_of
-from outlast._internal.results.checkers.durability.split_brain import two_writers
-from outlast._internal.results.checkers.durability.writes import seconds_in
 from outlast._internal.results.history.history import History
 from outlast._internal.results.history.store import RunDocument, configuration_folder
 from outlast._internal.results.report.findings import CheckResult
 from outlast._internal.results.report.html.axes import bytes_words
-from outlast._internal.results.report.html.chart import Chart, outage_chart, part_chart, run_chart
+from outlast._internal.results.report.html.chart import Chart, outage_chart, part_chart
 from outlast._internal.results.report.html.embedded_files import embed, observations_file, ops_file
-from outlast._internal.results.report.html.figures import figures, outage_splits
-from outlast._internal.results.report.html.lanes import ChartData, run_end_s
-from outlast._internal.results.report.html.losses import LossGroup, loss_groups, loss_rows
-from outlast._internal.results.report.html.narrative import CONSENSUS_ROLES, DATABASE_ROLES, gaps, story
+from outlast._internal.results.report.html.figures import figures
+from outlast._internal.results.report.html.losses import LossGroup, loss_rows
 from outlast._internal.results.report.html.pictures import (
     BranchPicture,
     CyclePicture,
@@ -44,8 +41,7 @@ from outlast._internal.results.report.html.pictures import (
     interval_picture,
     op_row,
 )
-from outlast._internal.results.report.html.series import op_times
-from outlast._internal.results.report.run_report import run_report
+from outlast._internal.results.report.html.run_view import RunView
 from outlast._internal.results.report.scripts import call_lines
 from outlast._internal.results.report.summary import summarize
 
@@ -106,13 +102,8 @@ def run_page(history: History, document: RunDocument, folder: Path) -> str:
     Args:
         folder: The directory in which the run is stored.
     """
-    run = run_report(history, document, Path(folder.name))
-    times = op_times(history)
-    roles = DATABASE_ROLES if run.postgresql.label else CONSENSUS_ROLES
-    writers = tuple(writer for workload in history.ops.f_names for writer in two_writers(history, workload))
-    data = ChartData(history, times, loss_groups(history), run_end_s(history, times), writers, roles)
-    outages = gaps(history) if history.faults else {}
-    moments = story(history, data.losses, writers, data.end_s, run.load_end, roles)
+    view = RunView(history, document, folder)
+    run, data, times, moments = view.run, view.data, view.data.times, view.events
     whole = {**run.to_document(), "cluster": dict(document.cluster), "drill_document": dict(document.drill),
              "versions": dict(document.versions)}  # fmt: skip
     raws = [
@@ -120,28 +111,26 @@ def run_page(history: History, document: RunDocument, folder: Path) -> str:
         ops_file(history, times, [moment.at_s for moment in moments if moment.kind != "plain"]),
         observations_file(history),
     ]
-    splits = outage_splits(history, outages, run)
-    charts: dict[str, Chart] = {"run": run_chart(data)}
-    if splits:
-        widest = max(splits, key=lambda split: split.seconds)
+    charts: dict[str, Chart] = {"run": view.chart("run")}
+    if widest := view.longest_split:
         charts["outage"] = outage_chart(data, widest.workload, widest.start_s, widest.end_s)
-    if data.losses:
-        first_s, last_s = min(loss.first_s for loss in data.losses), max(loss.last_s for loss in data.losses)
-        charts["losses"] = part_chart(data, "losses", first_s, last_s, curves=False)
-    late = {op for writer in writers for op in writer.ops}
+    if period_s := view.loss_period_s:
+        charts["losses"] = part_chart(data, "losses", *period_s, curves=False)
+    late = {op for writer in data.writers for op in writer.ops}
     return render(
         "report.html.j2",
         run=run,
         document=document,
         configuration=configuration_folder(str(folder)),
         summary=summarize(run),
-        excerpts=_excerpts(history),
+        log=view.logs.merge(moments),
+        spots=view.spots,
         scripts=call_lines(run.scripts),
         figures=figures(run),
         story=moments,
         charts=charts,
         has_probes=times.hidden is not None and bool(times.hidden.any()),
-        splits=splits,
+        splits=view.splits,
         losses=[
             LossDetail(
                 group,
@@ -156,19 +145,6 @@ def run_page(history: History, document: RunDocument, folder: Path) -> str:
         settings=settings_of(document),
         started=clock_words(document.started),
     )
-
-
-def _excerpts(history: History) -> list[dict[str, JSON]]:
-    """Return the log lines that the run stored with its history, in time order."""
-    return [
-        {
-            "at_s": seconds_in(history, line.at_ns),
-            "node": line.node,
-            "source": line.log,
-            "counted_text": line.text + (f" ({line.times} times)" if line.times > 1 else ""),
-        }
-        for line in sorted(history.said, key=lambda line: line.at_ns)
-    ]
 
 
 def check_section(history: History, check: CheckResult) -> CheckSection:
@@ -241,6 +217,7 @@ def _environment() -> Environment:
     made.filters["percent"] = lambda share: percent_beside(share, 0.0)
     made.filters["unbroken"] = lambda text: re.sub(r"(?<=\d) (?=m?s\b)", "\u00a0", text)
     made.filters["described"] = described
+    made.filters["quoted"] = shlex.quote
     made.filters["plural"] = plural
     made.filters["subjects"] = _subjects
     made.filters["sentence"] = _sentence
@@ -267,6 +244,11 @@ def _sentence(clause: str) -> str:
 def asset(name: str) -> str:
     """Return the text of a bundled style sheet or script, for inlining."""
     return (files("outlast._internal.results.report.html") / "templates" / name).read_text(encoding="utf-8")
+
+
+def render_part(template: str, **values: object) -> Markup:
+    """Render a template with the values escaped, for another template to include."""
+    return Markup(_environment().get_template(template).render(**values))
 
 
 def render(template: str, **values: object) -> str:

@@ -1,4 +1,4 @@
-// The page reads without this. It adds: zooming, single operations, figures under the pointer, copying, downloads.
+// The page reads without this. It adds: zooming, single operations, figures under the pointer, log filters, copying, downloads.
 "use strict";
 (() => {
   const root = document.documentElement;
@@ -25,7 +25,7 @@
 
   for (const button of document.querySelectorAll("[data-copy]")) {
     button.addEventListener("click", async () => {
-      const source = byId(button.dataset.copy);
+      const source = byId(button.dataset.copy) ?? button.previousElementSibling;
       try {
         await navigator.clipboard.writeText(source.textContent);
         button.textContent = "copied";
@@ -93,6 +93,7 @@
       this.axis = element.querySelector(".axis .canvas");
       this.overlay = element.querySelector(".overlay");
       this.hair = element.querySelector(".hair");
+      this.cursor = element.querySelector(".cursor");
       this.bars = [...element.querySelectorAll(".bar")];
       this.listeners = [];
       this.pending = false;
@@ -114,7 +115,19 @@
       }
     }
 
+    // Mark the moment that the logs show.
+    mark(at) {
+      this.cursor.hidden = false;
+      this.cursor.style.left = `${clamp((at - this.first) / (this.last - this.first), 0, 1) * 100}%`;
+    }
+
+    select(at) {
+      this.mark(at);
+      if (this.selected) this.selected(at);
+    }
+
     draw() {
+      if (!this.element.offsetParent) return; // its run is not open
       const whole = this.last - this.first;
       const times = whole / this.span;
       const style = this.element.style;
@@ -160,9 +173,11 @@
           "+": () => this.zoom(0.5), "=": () => this.zoom(0.5), "-": () => this.zoom(2),
           0: () => this.show(this.first, this.last),
         };
+        const before = this.start;
         if (event.target === element && moves[event.key] && !event.ctrlKey && !event.metaKey) {
           event.preventDefault();
           moves[event.key]();
+          if (this.start !== before) this.select(this.start);
         }
       });
       element.addEventListener("wheel", (event) => {
@@ -172,6 +187,11 @@
       }, { passive: false });
       element.addEventListener("dblclick", () => this.show(this.first, this.last));
       let from = null;
+      let dragged = false;
+      element.addEventListener("click", (event) => {
+        if (!dragged && event.clientX >= this.overlay.getBoundingClientRect().left) this.select(this.at(event));
+        dragged = false;
+      });
       const box = document.createElement("div");
       box.className = "selection";
       element.addEventListener("pointerdown", (event) => {
@@ -196,7 +216,11 @@
       const end = (event) => {
         if (!from) return;
         const to = this.at(event);
-        if (box.isConnected && Math.abs(event.clientX - from.x) > 3) this.show(Math.min(from.at, to), Math.max(from.at, to));
+        dragged = box.isConnected && Math.abs(event.clientX - from.x) > 3;
+        if (dragged) {
+          this.show(Math.min(from.at, to), Math.max(from.at, to));
+          this.select(this.start);
+        }
         box.remove();
         from = null;
       };
@@ -299,12 +323,88 @@
     }
   }
 
+  // The merged logs beneath a chart. Each follows the other's selected moment.
+  class Log {
+    constructor(element, chart) {
+      this.chart = chart;
+      this.pane = element.querySelector(".log-lines");
+      this.rows = [...this.pane.querySelectorAll("li")];
+      this.words = element.querySelector("[type=search]");
+      this.host = element.querySelector("select");
+      this.onlyProblems = element.querySelector("[type=checkbox]");
+      this.count = element.querySelector("output");
+      this.current = null;
+      element.querySelector(".filters").addEventListener("input", () => this.filter());
+      this.pane.addEventListener("click", (event) => {
+        const row = event.target.closest("li");
+        if (row) this.choose(row);
+      });
+      chart.selected = (at) => this.follow(at);
+    }
+
+    static time(row) { return Number(row.firstChild.textContent); }
+
+    filter() {
+      const words = this.words.value.toLowerCase().split(/\s+/);
+      const host = this.host.value;
+      for (const row of this.rows) {
+        const text = row.textContent.toLowerCase();
+        row.hidden = !words.every((word) => text.includes(word))
+          || (host !== "" && row.children[1].textContent !== host)
+          || (this.onlyProblems.checked && !row.matches(".error, .warning, .event, .evidence"));
+      }
+      const shown = this.rows.filter((row) => !row.hidden).length;
+      this.count.textContent = shown === this.rows.length ? "" : `${shown} of ${this.rows.length} lines`;
+      if (this.current) this.scrollTo(this.nearest(Log.time(this.current)));
+    }
+
+    nearest(at) {
+      const shown = this.rows.filter((row) => !row.hidden);
+      return shown.find((row) => Log.time(row) >= at) ?? shown.at(-1);
+    }
+
+    scrollTo(row) {
+      if (row) this.pane.scrollTop = row.offsetTop - this.pane.clientHeight / 4;
+    }
+
+    choose(row) {
+      this.current?.classList.remove("current");
+      this.current = row;
+      row.classList.add("current");
+      this.chart.mark(Log.time(row));
+    }
+
+    follow(at) {
+      const row = this.nearest(at);
+      if (!row) return;
+      this.choose(row);
+      this.scrollTo(row);
+      this.chart.mark(at);
+    }
+
+    // Start at a linked line, or else at the decisive one, or else at the first fault.
+    open(linked) {
+      if (linked?.hidden) {
+        [this.words.value, this.host.value, this.onlyProblems.checked] = ["", "", false];
+        this.filter();
+      }
+      const row = linked ?? this.pane.querySelector(".decisive");
+      const fault = this.chart.element.querySelector(".band");
+      if (row) {
+        this.choose(row);
+        this.scrollTo(row);
+      } else if (fault) {
+        this.follow(this.chart.first + parseFloat(fault.style.left) / 100 * (this.chart.last - this.chart.first) - 0.05);
+      }
+    }
+  }
+
   const charts = new Map([...document.querySelectorAll(".chart[data-start]")].map((element) => [element.id, new Chart(element)]));
   for (const tools of document.querySelectorAll(".tools")) {
     const chart = charts.get(tools.dataset.for);
     if (!chart) continue;
     const readout = tools.querySelector(".readout");
-    const buckets = JSON.parse(byId("buckets").textContent);
+    const buckets = JSON.parse(byId(`rates-${tools.dataset.for}`).textContent);
     for (const button of tools.querySelectorAll("button")) {
       button.addEventListener("click", () => {
         const { zoom, start, end } = button.dataset;
@@ -314,7 +414,10 @@
         } else if (zoom === "in") chart.zoom(0.5);
         else if (zoom === "out") chart.zoom(2);
         else if (zoom === "all") chart.show(chart.first, chart.last);
-        else chart.show(Number(start), Number(end));
+        else {
+          chart.show(Number(start), Number(end));
+          chart.select(Number(start));
+        }
       });
     }
     chart.pointed = (at) => {
@@ -326,12 +429,36 @@
     };
   }
   for (const chart of charts.values()) chart.draw();
+  const logs = new Map([...document.querySelectorAll(".log-view")].map((element) => [element, new Log(element, charts.get(element.dataset.for))]));
+  for (const [element, log] of logs) if (element.offsetParent) log.open();
+
+  // On an assessment's page, the style sheet shows the run that the address names. Links lead there and back.
+  let opener = null;
+  function openLinkedRun() {
+    const target = byId(location.hash.slice(1));
+    const run = target?.closest(".run");
+    if (!run) {
+      if (opener && ["", "#top"].includes(location.hash)) opener.focus();
+      return;
+    }
+    const log = logs.get(run.querySelector(".log-view"));
+    const line = target.closest(".log-lines li");
+    log.chart.draw();
+    log.open(line);
+    scrollTo(0, 0);
+    run.querySelector("h2").focus({ preventScroll: true });
+    const overhang = line ? line.getBoundingClientRect().bottom + 80 - innerHeight : 0;
+    if (overhang > 0) scrollTo(0, overhang);
+  }
+  document.addEventListener("click", (event) => { opener = event.target.closest("a[href^='#run-']") ?? opener; });
+  addEventListener("hashchange", openLinkedRun);
+  addEventListener("load", openLinkedRun);
   for (const intervals of document.querySelectorAll(".intervals")) placeLabels(intervals);
   const single = document.querySelector(".single");
   if (single) new Operations(charts.get("chart-run"), single);
 
   addEventListener("beforeprint", () => {
-    for (const details of document.querySelectorAll("details")) if (details.closest(".check, .loss")) details.open = true;
+    for (const details of document.querySelectorAll("details")) if (details.closest(".check, .loss") || details.matches(".printed")) details.open = true;
   });
   root.dataset.ready = "yes";
 })();

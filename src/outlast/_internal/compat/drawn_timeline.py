@@ -1,4 +1,4 @@
-"""Lays out a finding's timeline for the page: a lane for each node, and a numbered marker for each event."""
+"""The layout that earlier releases gave a finding's timeline: a lane for each node, and a marker for each event."""
 
 from __future__ import annotations
 

@@ -1,0 +1,192 @@
+"""The words with which every report of an assessment opens: what broke, how badly, and whether a fix is verified."""
+
+from __future__ import annotations
+
+import re
+import textwrap
+from dataclasses import dataclass
+from typing import Final, Literal
+
+from outlast._internal.assess.report.exceptions import listed_failures
+from outlast._internal.assess.report.findings import by_severity, fails, is_intended_wait
+from outlast._internal.assess.report.summary import count_exceptions, has_fix_passed_selection, overall_result
+from outlast._internal.assess.report.wording import count, listed, seconds, sentence
+from outlast._internal.results.history.assessment import AssessedFinding, Assessment, FindingKind
+from outlast._internal.results.history.client_path import program_title
+from outlast._internal.results.history.coverage import TAKES_OVER, HostDuty
+
+_PROBLEMS: Final = {
+    "address-not-held": "did not take the virtual address",
+    "address-kept": "kept the virtual address",
+    "down": "was not running",
+    "misrouted": "did not lead to the primary",
+    "not-repointed": "did not repoint the proxy",
+    "reaches-standby": "sent writes to a standby",
+    "fails": "let no client through",
+    "old-connections": "kept its connections to the old primary",
+    "commit-waits": "made commits wait for a standby",
+    "read-only": "was read-only",
+}
+_PART: Final = "part of your program"
+_CLAUSE_CHARS_MAX: Final = 140
+_SENTENCE_END: Final = re.compile(r"(?<=[.!?]) (?=[\w`\"])")
+
+
+@dataclass(frozen=True, slots=True)
+class FixStatus:
+    """How far a fix has got. ``title`` is a few words, and ``detail`` is a sentence or ""."""
+
+    state: Literal["verified", "partial", "none"]
+    title: str
+    detail: str = ""
+
+
+def worst_finding(assessment: Assessment) -> AssessedFinding | None:
+    """Return the most severe of the findings that fail the assessment."""
+    return next(filter(fails, by_severity(assessment.findings)), None)
+
+
+def headline(assessment: Assessment) -> str:
+    """Return one sentence on the worst finding, or else on the result as a whole."""
+    if finding := worst_finding(assessment):
+        return describe_finding(finding, assessment)
+    errors = [item for item in assessment.review if item.severity == "error"]
+    if errors and assessment.verdict == "fail":
+        subject = "The cluster's files have" if assessment.program else "Your files have"
+        return sentence(
+            f"{subject} {count(len(errors), 'error')}{', such as' if errors[1:] else ''}: {errors[0].summary}"
+        )
+    return overall_result(assessment)
+
+
+def describe_finding(finding: AssessedFinding, assessment: Assessment) -> str:
+    """Return one sentence with the failure, the hop that broke if probes found it, and the harm."""
+    harm = _describe_harm(finding, assessment)
+    is_outage = finding.kind in (FindingKind.SLOW_RECOVERY, FindingKind.NO_FAILOVER)
+    if is_outage and (problem := describe_problem(finding)):
+        harm = f"{name_hop(finding)} {problem}, so {_describe_downtime(finding)}"
+    frequency = f", in {finding.failed} of {finding.runs} runs" if finding.failed < finding.runs else ""
+    return sentence(f"{_describe_trigger(finding, assessment)} {harm}{frequency}")
+
+
+def name_hop(finding: AssessedFinding) -> str:
+    return f"{program_title(finding.stuck_program)} on {finding.stuck_host}"
+
+
+def describe_problem(finding: AssessedFinding) -> str:
+    """Return what probes found wrong with the stuck hop, as a predicate, or ""."""
+    if not finding.stuck_program or is_intended_wait(finding):
+        return ""
+    return _PROBLEMS.get(finding.stuck_problem, "")
+
+
+def _list_takeovers(finding: AssessedFinding, assessment: Assessment) -> list[HostDuty]:
+    """Return the takeovers that a finding's step of the tour decided."""
+    steps = [failure.name for failure in assessment.tested if failure.title == finding.failure]
+    return [cell for cell in assessment.coverage if cell.duty == TAKES_OVER and cell.step in steps]
+
+
+def _describe_trigger(finding: AssessedFinding, assessment: Assessment) -> str:
+    takeovers = _list_takeovers(finding, assessment)
+    if len(takeovers) == 1 and takeovers[0].state == "proved" and not takeovers[0].label:
+        return f"After a failover to {takeovers[0].host},"
+    # The title of a tour's step goes on with what should happen.
+    return f"{finding.failure.partition('; ')[0].removesuffix('.')}:"
+
+
+def _describe_harm(finding: AssessedFinding, assessment: Assessment) -> str:
+    kind = finding.kind
+    if is_intended_wait(finding):
+        return "writes stopped until a repair, by design"
+    if kind is FindingKind.LOST_WRITES and finding.acked_lost:
+        return f"{count(finding.acked_lost, 'committed write')} {'was' if finding.acked_lost == 1 else 'were'} lost"
+    if kind is FindingKind.NO_FAILOVER:
+        failed = [cell for cell in _list_takeovers(finding, assessment) if cell.state == "failed"]
+        unpromoted = [
+            cell.host for cell in failed if cell.downtime_s is None
+        ]  # the others took over too late
+        what = f"{listed(unpromoted)} did not take over" if unpromoted else "no standby took over in time"
+        return f"{what}, and {_describe_downtime(finding)}"
+    is_programs = bool(assessment.program) and not finding.caused_by_cluster
+    if is_programs and finding.outage_s is not None:
+        subject = _PART if _PART in finding.summary.lower() else "your program"
+        if not finding.outage_ended:
+            return f"{subject} failed, and had not recovered after {seconds(finding.outage_s)}"
+        if kind is FindingKind.SLOW_RECOVERY:
+            return f"{subject} was down for {seconds(finding.outage_s)}"
+    if kind is FindingKind.SLOW_RECOVERY and finding.outage_s is not None:
+        return _describe_downtime(finding)
+    first = split_sentences(finding.summary)[0] if finding.summary else kind.value
+    clause = textwrap.shorten(first.removesuffix("."), _CLAUSE_CHARS_MAX, placeholder=" …")
+    is_plain_word = clause.partition(" ")[0] in ("A", "An", "The", "Two", "Your", "Writes", "Clients")
+    return clause[0].lower() + clause[1:] if is_plain_word else clause
+
+
+def _describe_downtime(finding: AssessedFinding) -> str:
+    if finding.outage_s is None:
+        return "all writes stopped"
+    return f"all writes stopped for {'' if finding.outage_ended else 'more than '}{seconds(finding.outage_s)}"
+
+
+def list_causes(finding: AssessedFinding) -> list[str]:
+    """Return the sentences that explain a finding. A program's own error is in the summary."""
+    sentences = split_sentences(finding.cause)
+    if finding.kind is FindingKind.PROGRAM_ERROR or not sentences:
+        return [*split_sentences(finding.summary), *sentences]
+    return sentences
+
+
+def split_sentences(text: str) -> list[str]:
+    return _SENTENCE_END.split(sentence(text)) if text.strip() else []
+
+
+def without_sentences_of(text: str, other: str) -> str:
+    """Return a text without the sentences that another already has."""
+    return " ".join(part for part in split_sentences(text) if part.removesuffix(".") not in other)
+
+
+def count_results(assessment: Assessment) -> str:
+    """Return how many failures were survived if the headline does not say so, and how many were left out."""
+    sentences = []
+    tested = listed_failures(assessment)
+    if worst_finding(assessment) and len(tested) > 1:
+        titles = {
+            title
+            for finding in filter(fails, assessment.findings)
+            for title in (finding.failure, *finding.other_failures)
+        }
+        failed = sum(bool(failure.fails_with) or failure.title in titles for failure in tested)
+        sentences.append(f"{failed} of {len(tested)} tested failures went wrong.")
+    if worst_finding(assessment) and (exceptions := count_exceptions(assessment)):
+        sentences.append(f"The report also has {exceptions}.")
+    if left_out := len(assessment.not_selected):
+        sentences.append(f"{count(left_out, 'other failure')} {'was' if left_out == 1 else 'were'} left out.")
+    return " ".join(sentences)
+
+
+def describe_fix(assessment: Assessment) -> FixStatus | None:
+    """Return the state of the fix for an assessment that failed, or None for any other."""
+    if assessment.verdict != "fail":
+        return None
+    remedy = assessment.recommendation
+    failing = list(filter(fails, assessment.findings))
+    if remedy and remedy.verified and remedy.settings_only:
+        return FixStatus("partial", "Settings verified, patch not", sentence(remedy.result))
+    if remedy and remedy.verified:
+        return FixStatus("verified", "Verified", sentence(remedy.result))
+    if remedy and has_fix_passed_selection(assessment):
+        return FixStatus(
+            "partial", "Partly verified", "It passed the selected failures, and the others were not run."
+        )
+    if cured := sum(finding.remedy is not None and finding.remedy.verified for finding in failing):
+        return FixStatus(
+            "partial", "Partly verified", f"It cures {cured} of {count(len(failing), 'finding')}."
+        )
+    if remedy:
+        return FixStatus("none", "Not verified", sentence(remedy.result))
+    worst = worst_finding(assessment)
+    if worst and any(suspect.is_proved for suspect in worst.suspects):
+        return FixStatus("partial", "Cause proved", sentence(worst.no_remedy))
+    if assessment.program:
+        return FixStatus("none", "Not verified", "Outlast advises on your program, but does not change it.")
+    return FixStatus("none", "None verified")
