@@ -36,6 +36,7 @@ nav:
       - guides/application.md
   - Use the results:
       - guides/assess.md
+      - guides/reports.md
       - guides/driver-settings.md
       - guides/review.md
       - guides/ci.md

@@ -162,7 +162,7 @@ def test_the_logs_are_filtered_and_follow_the_selected_time(
 
 def test_the_keyboard_reaches_the_decisive_line(open_page: Callable[..., Any], stored_page: Path) -> None:
     page = open_page(stored_page)
-    for _ in range(3):  # the link that skips to the report, the fix, and the broken hop
+    for _ in range(2):  # the link that skips to the report, and the worst downtime
         page.keyboard.press("Tab")
     page.keyboard.press("Enter")
     page.wait_for_function("document.activeElement.id === 'run-1-title'")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shlex
+import shutil
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -17,6 +18,7 @@ from outlast._internal.base.timeout_scaling import scaled
 
 pytestmark = [pytest.mark.slow, pytest.mark.lab, pytest.mark.timeout(900)]
 
+EXAMPLES = Path(__file__).parents[4] / "examples"
 MARGIN_PX = 8
 README_WIDTH_PX = 820
 """Narrow enough for the text to stay readable when the README scales the picture down."""
@@ -64,6 +66,39 @@ def test_reports_of_a_failover_a_loss_and_its_suggested_fix(
     assert fixed["acked_lost"] == 0
     page = open_page(report_of(tmp_path / "three.html", lost, fixed, failover), width=1100)
     save_picture(page, "compare-light", tmp_path, until="#throughput")
+
+
+def test_the_page_of_an_assessment_leads_from_the_stuck_pooler_to_its_log_line(
+    open_page: Callable[..., Any], axe: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shutil.copytree(EXAMPLES / "patroni-keepalived", tmp_path / "prod")
+    with (tmp_path / "prod/db2/etc/pgbouncer/pgbouncer.ini").open("a") as file:
+        file.write("server_tls_sslmode = require\n")
+    directory = Path(os.environ.get("OUTLAST_PICTURES", tmp_path)).absolute()
+    monkeypatch.setenv("OUTLAST_PICTURES", str(directory))
+    monkeypatch.chdir(tmp_path)
+    arguments = ("assess", "prod", "--rto", "60s", "--only", "tour-db1-to-db2", "--json")
+    assessment = outlast(*arguments, timeout_s=800).json
+    page = open_page(Path(assessment["page"]), width=README_WIDTH_PX + 180, device_scale_factor=1.25)
+    assert (
+        "After a failover to db2, PgBouncer on db2 let no client through" in page.locator("h1").inner_text()
+    )
+    assert page.locator(".stage b").all_inner_texts() == [
+        "Clients",
+        "keepalived",
+        "HAProxy",
+        "PgBouncer",
+        "PostgreSQL",
+    ]
+    assert "server_tls_sslmode = require" in page.locator("#finding-1 .suspect").first.inner_text()
+    assert serious(page, axe) == []
+    save_picture(page, "assessment-light", tmp_path, until="#finding-1 .source")
+
+    page.locator("#duties .bad").first.click()
+    assert "server refused SSL" in page.locator(".decisive.current").inner_text()
+    assert serious(page, axe) == [] and page.console_errors == []
+    page.evaluate("scrollTo(0, 0)")
+    save_picture(page, "assessment-run-light", tmp_path, until=".decisive.current + li + li")
 
 
 def test_the_live_page_while_a_primary_is_cut_off(

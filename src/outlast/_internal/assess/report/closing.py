@@ -27,7 +27,7 @@ from outlast._internal.assess.report.lead import (
     without_sentences_of,
     worst_finding,
 )
-from outlast._internal.assess.report.setbacks import setback_lines
+from outlast._internal.assess.report.setbacks import setbacks
 from outlast._internal.assess.report.summary import early_end
 from outlast._internal.assess.report.with_fix import apply_command, change_text
 from outlast._internal.assess.report.wording import count, sentence
@@ -152,9 +152,9 @@ def _list_fix(assessment: Assessment) -> Iterator[_Item]:
     if remedy := assessment.recommendation:
         yield _Item("Fix", f"{status.title}: {change_text(remedy)}.", style=style)
         yield _Item("", "" if status.state == "verified" else status.detail, _USEFUL)
-        yield _Item("Worse", "; ".join(setback_lines(assessment)), _USEFUL, style="yellow")
         if steps_of(remedy.changes):
             yield _Item("", "A running cluster also needs the steps in the report.", _USEFUL)
+        yield _Item("Worse", ", ".join(setbacks(assessment)), _USEFUL, rows_max=1, style="yellow")
         return
     worst = worst_finding(assessment)
     if worst and worst.remedy:
@@ -222,7 +222,7 @@ def _measure(items: list[_Item]) -> int:
 def _clip(text: str, width: int, rows_max: int) -> list[str]:
     rows = [part for row in wrap(text, width) for part in textwrap.wrap(row, width, break_on_hyphens=False)]
     if len(rows) > rows_max:
-        rows[rows_max - 1] = f"{rows[rows_max - 1][: width - 2].rstrip()} …"
+        rows[rows_max - 1] = f"{textwrap.wrap(rows[rows_max - 1], width - 2, break_on_hyphens=False)[0]} …"
     return rows[:rows_max]
 
 

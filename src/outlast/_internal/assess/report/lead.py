@@ -156,7 +156,7 @@ def count_results(assessment: Assessment) -> str:
             for title in (finding.failure, *finding.other_failures)
         }
         failed = sum(bool(failure.fails_with) or failure.title in titles for failure in tested)
-        sentences.append(f"{failed} of {len(tested)} tested failures went wrong.")
+        sentences.append(f"Of {len(tested)} tested failures, {failed} went wrong.")
     if worst_finding(assessment) and (exceptions := count_exceptions(assessment)):
         sentences.append(f"The report also has {exceptions}.")
     if left_out := len(assessment.not_selected):

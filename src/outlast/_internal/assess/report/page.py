@@ -58,7 +58,7 @@ def _render(assessment: Assessment, runs: PageRuns) -> str:
         summary=summary,
         runs=runs,
         draw_deployment=draw_deployment,
-        totals=recovery.worst_cells(assessment),
+        worst_rows=recovery.worst_rows(assessment),
         scripts=name_scripts(assessment),
         label=verdict_label(assessment),
         acceptance_notes=list(acceptance_notes(assessment)),

@@ -39,9 +39,15 @@ class _WantedRun:
 
 @dataclass(frozen=True, slots=True)
 class PageRun:
-    """A run that is on the page. ``view`` is kept only for a run that a picture may be drawn from."""
+    """A run that is on the page.
+
+    Attributes:
+        number: The number of the finding that ``evidence`` is for, or 0.
+        view: It is kept only for a run that a picture may be drawn from.
+    """
 
     ident: str
+    number: int
     html: Markup
     evidence: list[LogRow]
     view: RunView | None
@@ -108,7 +114,7 @@ class PageRuns:
             chart=view.chart(ident, is_detailed=False),
             log=log,
         )
-        return PageRun(ident, html, log.evidence, view if finding or not self.shown else None)
+        return PageRun(ident, run.number, html, log.evidence, view if finding or not self.shown else None)
 
     def of_finding(self, finding: AssessedFinding) -> PageRun | None:
         return self.shown.get(finding.store)

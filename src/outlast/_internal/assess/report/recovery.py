@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from outlast._internal.assess.report.exceptions import is_downtime_excused, listed_failures
+from outlast._internal.assess.report.exceptions import is_downtime_excused, listed_failures, longest_judged_s
 from outlast._internal.assess.report.findings import by_severity, fails
 from outlast._internal.assess.report.wording import count, footnote_letters, seconds
 from outlast._internal.results.history.assessment import Assessment, RecoveryObjectives, TestedFailure
@@ -72,8 +72,8 @@ def recovery_rows(assessment: Assessment, *, windows: bool = True) -> list[Recov
     return sorted(rows, key=lambda row: not row.failed)
 
 
-def worst_cells(assessment: Assessment) -> tuple[RecoveryCell, RecoveryCell] | None:
-    """Return the worst data loss and the worst downtime in the table, or None if it is empty.
+def worst_rows(assessment: Assessment) -> tuple[RecoveryRow, RecoveryRow] | None:
+    """Return the rows with the worst data loss and the worst downtime, or None if there are no rows.
 
     A figure that fails the assessment outranks a larger one that is accepted, or that no objective applies to.
     """
@@ -81,8 +81,10 @@ def worst_cells(assessment: Assessment) -> tuple[RecoveryCell, RecoveryCell] | N
     if not rows:
         return None
     loss = max(rows, key=lambda row: (row.failed and row.rpo.met is False, row.failure.acked_lost or 0))
-    downtime = max(rows, key=lambda row: (row.failed and row.rto.met is not True, row.failure.outage_s or 0))
-    return loss.rpo, downtime.rto
+    downtime = max(
+        rows, key=lambda row: (row.failed and row.rto.met is False, longest_judged_s([row.failure]) or 0)
+    )
+    return loss, downtime
 
 
 def footnotes(assessment: Assessment) -> dict[str, str]:
