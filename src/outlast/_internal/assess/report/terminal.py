@@ -166,6 +166,7 @@ def _accept_waits(out: Lines, assessment: Assessment) -> None:
 def _patch(out: Lines, assessment: Assessment, remedy: TriedRemedy) -> None:
     """Add the recommended change with its cost and its diffs. The steps for running hosts can fill many screens."""
     out.heading(f"{change_heading(remedy)} ({proof_text(remedy)})")
+    out.field("Settings", change_text(remedy))
     out.field("Result", rerun_result(remedy))
     out.field_list("Worse", setback_lines(assessment), "yellow")
     out.field("Cost", sentence(remedy.cost))
