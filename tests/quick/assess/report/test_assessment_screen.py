@@ -106,8 +106,8 @@ def test_the_closing_summary_of_thirty_failures_fits_80_by_20(failed, is_termina
 def test_the_output_ends_with_the_verdict_the_cause_its_line_the_fix_and_the_next_command():
     assert closing(stuck_pooler_assessment()) == [
         "FAIL  After a failover to pg-node-2, PgBouncer on pg-node-2 let no client",
-        "      through, so all writes stopped for more than 69.5 s. Of 2 tested",
-        "      failures, 1 went wrong.",
+        "      through, so all writes stopped for more than 69.5 s. Of 2 tested failures,",
+        "      1 went wrong.",
         "",
         "  Cause   PgBouncer on pg-node-2 failed a probe.",
         "  Log     pg-node-2 pgbouncer: closing because: server refused SSL",

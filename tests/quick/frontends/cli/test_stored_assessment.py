@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -28,7 +29,7 @@ def test_report_gives_every_form_of_the_stored_result(store: Path, tmp_path: Pat
     assert load_assessment(store) == original
     done = outlast_in_process("report", store.name, "--html", str(page), "--junit", str(cases), "--json")
     assert (done.code, done.json) == (1, document(original))
-    assert page.read_text() == html(original)
+    assert page.read_text() == html(replace(original, store=str(store)))
     assert cases.read_text() == junit(original)
     assert "Timeline" not in outlast_in_process("report", str(store)).out
     assert "Timeline" in outlast_in_process("report", "-v", str(store)).out

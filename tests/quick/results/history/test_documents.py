@@ -37,6 +37,7 @@ def test_keys_are_written_in_the_order_asked_for():
         "moves",
         "host",
         "program",
+        "problem",
         "name",
     ]
     assert (document["label"], document["name"]) == ("fail", "other")

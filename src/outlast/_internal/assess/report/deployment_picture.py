@@ -6,15 +6,16 @@ from dataclasses import dataclass
 from typing import Final
 
 from outlast._internal.assess.report.lead import describe_problem
-from outlast._internal.deployment.services import SERVERS
+from outlast._internal.deployment.stack.facts import MANAGERS
+from outlast._internal.deployment.titles import program_title
 from outlast._internal.results.checkers.causes.search import HOP_LOG
 from outlast._internal.results.checkers.durability.writes import seconds_in
 from outlast._internal.results.history.assessment import AssessedFinding, FindingKind
-from outlast._internal.results.history.client_path import PathStage, program_title, stored_path
+from outlast._internal.results.history.client_path import PathStage, stored_path
 from outlast._internal.results.report.html.run_view import RunView
 from outlast._internal.results.report.nodes import node_names, stretches
 
-_OF_SERVERS: Final = (*SERVERS, "repmgrd", "")
+_OF_SERVERS: Final = (*MANAGERS, "postgres", "")
 """The programs whose failure is marked on their host's database server."""
 _ROLES: Final = {"primary": "primary", "standby": "standby", "silent": "down"}
 _BEFORE_HEALING_S: Final = 0.5

@@ -11,8 +11,8 @@ from outlast._internal.assess.report.exceptions import listed_failures
 from outlast._internal.assess.report.findings import by_severity, fails, is_intended_wait
 from outlast._internal.assess.report.summary import count_exceptions, has_fix_passed_selection, overall_result
 from outlast._internal.assess.report.wording import count, listed, seconds, sentence
+from outlast._internal.deployment.titles import program_title
 from outlast._internal.results.history.assessment import AssessedFinding, Assessment, FindingKind
-from outlast._internal.results.history.client_path import program_title
 from outlast._internal.results.history.coverage import TAKES_OVER, HostDuty
 
 _PROBLEMS: Final = {

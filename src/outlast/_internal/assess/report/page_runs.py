@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import glob
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -163,5 +164,5 @@ def _list_wanted(assessment: Assessment) -> Iterator[_WantedRun]:
 def _locate(store: str, assessment: Assessment) -> Path:
     """Return a run's directory. It is below the assessment's, which may have been moved since."""
     folder = Path(store)
-    moved = Path(assessment.store, *folder.parts[-3:])
-    return moved if is_stored(moved) else folder
+    below = Path(assessment.store).glob(f"runs/*/{glob.escape(folder.name)}")
+    return next(filter(is_stored, below), folder)

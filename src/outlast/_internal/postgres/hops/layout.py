@@ -9,13 +9,13 @@ from typing import NamedTuple
 
 from psycopg.conninfo import conninfo_to_dict
 
+from outlast._internal.deployment.titles import program_title
 from outlast._internal.lab.interfaces.base import Cluster, Role
 from outlast._internal.lab.routes.base import services_of
 from outlast._internal.lab.routes.registry import own_route, route
 from outlast._internal.postgres.routes.haproxy import WRITE_PORT
 from outlast._internal.postgres.routes.pgbouncer import CLIENT_PORT
 from outlast._internal.postgres.servers.settings import POSTGRES_PORT
-from outlast._internal.results.history.client_path import program_title
 
 
 class HopTarget(NamedTuple):

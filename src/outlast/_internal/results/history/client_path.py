@@ -11,19 +11,6 @@ from outlast._internal.base.documents import JSON, Documented
 CLIENT_PATH: Final = "client_path"
 """The key of the path in a run's notes."""
 
-_TITLES: Final = {
-    "haproxy": "HAProxy",
-    "pgbouncer": "PgBouncer",
-    "pgpool": "Pgpool-II",
-    "postgres": "PostgreSQL",
-    "patroni": "Patroni",
-}
-
-
-def program_title(program: str) -> str:
-    """Return a program's name as its makers spell it."""
-    return _TITLES.get(program, program)
-
 
 @dataclass(frozen=True, slots=True)
 class PathStage(Documented):

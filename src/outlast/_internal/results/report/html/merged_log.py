@@ -27,7 +27,6 @@ from outlast._internal.results.history.log_text import (
 )
 from outlast._internal.results.history.programs import PROGRAM_CAUSES
 from outlast._internal.results.history.store import RunDocument
-from outlast._internal.results.report.findings import CheckResult
 from outlast._internal.results.report.html.narrative import NarrativeEvent
 from outlast._internal.results.report.run_report import RunReport
 from outlast._internal.results.report.scripts import describe_call, describe_step
@@ -106,6 +105,8 @@ class LogMerger:
         start_time_ns = document.notes.get(START_TIME_NS)
         self._start_time_ns = start_time_ns if isinstance(start_time_ns, int) else 0
         self._fault_s = min((seconds_in(history, fault.started_ns) for fault in history.faults), default=0.0)
+        self._failed = [check for check in run.checks if check.verdict != "pass"]
+        self._causes = [check.cause for check in self._failed if check.cause]
         self._omissions: list[str] = []
 
     def merge(
@@ -202,34 +203,40 @@ class LogMerger:
 
     def _choose_evidence(self, rows: Sequence[LogRow], cause: StatedCause) -> list[LogRow]:
         """Return the rows that say most about a failure, the best first."""
-        failed = [check for check in self._run.checks if check.verdict != "pass"]
-        causes = [check.cause for check in failed if check.cause]
-        stated = cause.text or " ".join(own.sentence for own in causes)
-        if any(own.rule in PROGRAM_CAUSES for own in causes) and (
-            printed := self._find_printed(rows, failed)
-        ):
+        is_programs = any(own.rule in PROGRAM_CAUSES for own in self._causes)
+        if is_programs and (printed := self._find_printed(rows)):
             return [printed]
-        scripts = [row for row in rows if row.source == _SCRIPT and row.text in stated]
-        probes = [row for row in rows if row.source == _PROBE and row.text in stated]
-        logged = [_log_row(line.at_s, line.host, line.program, line.text) for line in cause.lines]
-        if not logged:
-            quoted = (line for own in causes for line in own.lines if line.log != "fault")
-            logged = [_log_row(line.at_s, line.node, line.log, line.text) for line in quoted]
-        if not (logged or scripts or probes or cause.text) and failed:
-            new = rank_lines(line for line in self._summary.lines if line.severity)[:LINES_SHOWN]
-            logged = [_log_row(line.at_s, line.host, line.program, line.text) for line in new]
+        stated = cause.text or " ".join(own.sentence for own in self._causes)
+        named = [row for row in rows if row.source in (_SCRIPT, _PROBE) and row.text in stated]
+        scripts = [row for row in named if row.source == _SCRIPT]
+        probes = [row for row in named if row.source == _PROBE]
+        logged = _quote(cause.lines) or self._quote_causes()
+        if self._failed and not (logged or named or cause.text):
+            logged = _quote(rank_lines(line for line in self._summary.lines if line.severity))
         return [*scripts[:1], *logged[:LINES_SHOWN], *probes[:1]]
 
-    def _find_printed(self, rows: Sequence[LogRow], failed: Sequence[CheckResult]) -> LogRow | None:
+    def _quote_causes(self) -> list[LogRow]:
+        """Return the lines that the run's own checks give for their causes."""
+        rows = []
+        for cause in self._causes:
+            lines = [line for line in cause.lines if line.log != "fault"]
+            rows += [_log_row(line.at_s, line.node, line.log, line.text) for line in lines]
+        return rows
+
+    def _find_printed(self, rows: Sequence[LogRow]) -> LogRow | None:
         """Return the program's error that a check quotes, or else the one that it printed most after the fault."""
         printed = [row for row in rows if row.host == PROGRAM and row.at_s >= self._fault_s]
         errors = [row for row in printed if row.severity]
-        quoted = [row for row in errors if any(row.text in check.summary for check in failed)]
+        quoted = [row for row in errors if any(row.text in check.summary for check in self._failed)]
         return quoted[-1] if quoted else max(errors, key=lambda row: row.times, default=None)
 
 
 def _log_row(at_s: float, host: str, source: str, text: str, times: int = 1) -> LogRow:
     return LogRow(at_s, host, source, text, times, severity_of(text))
+
+
+def _quote(lines: Sequence[QuotedLogLine]) -> list[LogRow]:
+    return [_log_row(line.at_s, line.host, line.program, line.text) for line in lines]
 
 
 def _mark(rows: list[LogRow], quote: LogRow, rank: int) -> None:
