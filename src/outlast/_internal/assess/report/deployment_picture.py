@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -16,7 +17,7 @@ from outlast._internal.results.report.html.run_view import RunView
 from outlast._internal.results.report.nodes import node_names, stretches
 
 _OF_SERVERS: Final = (*MANAGERS, "postgres", "")
-"""The programs whose failure is marked on their host's database server."""
+"""The programs whose failure is marked on their host's database server, unless they are a proxy on the path."""
 _ROLES: Final = {"primary": "primary", "standby": "standby", "silent": "down"}
 _BEFORE_HEALING_S: Final = 0.5
 
@@ -58,7 +59,7 @@ def draw_deployment(view: RunView, finding: AssessedFinding | None) -> Deploymen
     history = view.data.history
     path = stored_path(view.document.notes)
     stages = [stage for stage in (path.stages if path else ()) if stage.program != "postgres"]
-    problems = _locate_problems(view, finding) if finding else {}
+    problems = _locate_problems(view, finding, stages) if finding else {}
     for host, program in problems:
         if host and program not in ("postgres", *(stage.program for stage in stages)):
             stages.append(PathStage(program, (host,)))
@@ -80,7 +81,9 @@ def draw_deployment(view: RunView, finding: AssessedFinding | None) -> Deploymen
     return DeploymentPicture(columns, at_s, path is not None)
 
 
-def _locate_problems(view: RunView, finding: AssessedFinding) -> dict[tuple[str, str], str]:
+def _locate_problems(
+    view: RunView, finding: AssessedFinding, stages: Sequence[PathStage]
+) -> dict[tuple[str, str], str]:
     """Return what went wrong, by host and program. The clients have "" for both."""
     data = view.data
     if finding.kind is FindingKind.LOST_WRITES and data.losses:
@@ -92,7 +95,8 @@ def _locate_problems(view: RunView, finding: AssessedFinding) -> dict[tuple[str,
     if not finding.stuck_host:
         return {}
     problem = describe_problem(finding)
-    if finding.stuck_program not in _OF_SERVERS:
+    is_proxy = any(stage.program == finding.stuck_program and not stage.address for stage in stages)
+    if is_proxy or finding.stuck_program not in _OF_SERVERS:
         return {(finding.stuck_host, finding.stuck_program): problem or "failed"}
     if problem and finding.stuck_program != "postgres":
         problem = f"{program_title(finding.stuck_program)} {problem}"
