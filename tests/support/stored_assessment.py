@@ -55,7 +55,7 @@ def run_with_logs(folder: Path, logs: Logs) -> str:
 def stored_assessment(store: Path, more: Logs | None = None) -> Assessment:
     """Return ``stuck_pooler_assessment`` with a stored run for each failure. ``more`` adds to the failed one's logs."""
     logs = {
-        ("pg-node-1", "patroni"): [(-60, "from an earlier run"), *distinct_lines(200)],
+        ("pg-node-1", "patroni"): [(-60, "ERROR: at the start"), *distinct_lines(200)],
         ("pg-node-2", "pgbouncer"): [(1.0, "LOG process up"), (9.0, REFUSED_SSL), (9.5, REFUSED_SSL)],
     }
     failed = run_with_logs(store / "runs/a/failed", {**logs, **(more or {})})

@@ -47,7 +47,8 @@ def _read_context(suspect: SuspectLine) -> tuple[tuple[int, str], ...]:
         if index not in hidden and lines[index] in public:
             context.append((index + 1, lines[index][:_LINE_CHARS_MAX]))
         elif is_named:
-            context.append((index + 1, suspect.text))  # every report shows this much
+            indent = lines[index].removesuffix(lines[index].lstrip())
+            context.append((index + 1, indent + suspect.text))  # every report shows this much
     return tuple(context)
 
 

@@ -24,6 +24,7 @@ from stored_assessment import stored_assessment
 
 from outlast._internal.assess.report import html
 from outlast._internal.results.history.assessment import ConfigChange, TimelineEvent
+from outlast._internal.results.history.comparison import ComparedMeasure, MeasureKind
 
 MARKUP = "</pre><img src=x>"
 OVERLAPS = """() => {
@@ -78,6 +79,8 @@ def test_nothing_covers_the_text_of_the_tables(
 ) -> None:
     long_title = "The primary and a standby lose power together, and the standby that lags boots first " * 2
     healed = replace(SWITCHOVER, name="blip", title=long_title, outage_s=48.5, recovery_s=18.5, note="a note")
+    measure = ComparedMeasure(MeasureKind.WRITES, "insert order_lines", 0, 14, 15, "different")
+    healed = replace(healed, name="read-only-old-primary", compared=(measure,))
     assessment = failing_assessment(
         tested=(*failing_assessment().tested, healed),
         tested_with_fix=(replace(healed, outage_s=90.0),),

@@ -77,7 +77,7 @@ def test_the_logs_of_all_hosts_are_in_time_order_and_every_link_has_a_target(tmp
     text = html(stored_assessment(tmp_path))
     first_run = text.partition('id="run-1"')[2].partition('id="run-2"')[0]
     times_s = [float(at_s) for at_s in re.findall("<time>(.*?)</time>", first_run)]
-    assert len(times_s) > 200 and times_s == sorted(times_s) and "from an earlier run" not in text
+    assert len(times_s) > 200 and times_s == sorted(times_s) and times_s[0] == -60
     assert (
         words(re.search('<li id="run-1-line-1".*', text)[0])
         == f"9.00 pg-node-2 pgbouncer {REFUSED_SSL} (2 times)"
@@ -121,7 +121,10 @@ def test_a_long_script_is_folded_and_written_as_a_file(tmp_path):
     fix = replace(SYNC, changes=(ConfigChange("a.yml", "", (f"On db1, run as root: {script}",)),))
     assessment = write_report_files(failing_assessment(store=str(tmp_path), recommendation=fix))
     assert (tmp_path / "steps/01.sh").read_text() == f"{script}\n"
-    assert "<summary>Script of 11 lines, also in the file steps/01.sh" in Path(assessment.page).read_text()
+    assert (
+        "<summary>Script of 11 lines, also stored with the assessment as steps/01.sh"
+        in Path(assessment.page).read_text()
+    )
 
 
 def test_a_page_that_cannot_be_written_leaves_the_verdict(tmp_path):
@@ -160,3 +163,14 @@ def test_a_password_file_is_never_shown(tmp_path, name):
 
 def test_a_file_that_has_changed_since_the_run_is_not_shown(tmp_path):
     assert context_of(tmp_path / "patroni.yml", "a: 1\nb: 2\n", 2, "ttl: 5") == ()
+
+
+def test_a_suspect_that_looks_like_a_secret_keeps_its_indentation(tmp_path):
+    rule = "- host all postgres 127.0.0.1/32 scram-sha-256"
+    context = context_of(tmp_path / "patroni.yml", f"password: {SECRET}\npg_hba:\n  {rule}\n", 3, rule)
+    assert context == ((2, "pg_hba:"), (3, f"  {rule}"))
+
+
+def test_a_run_whose_writes_resumed_only_after_the_healing_says_so(tmp_path):
+    runs = words(html(stored_assessment(tmp_path))).split("← Overview")[1:]
+    assert ["ended only because Outlast healed the fault" in run for run in runs] == [True, False]

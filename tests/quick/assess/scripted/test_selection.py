@@ -34,7 +34,7 @@ async def test_selected_failures_that_pass_are_not_a_pass_in_any_format(assess):
     assert [drill.name for drill, _ in labs.runs] == ["blip"]
     assert (result.selected_verdict, result.not_selected) == ("pass", ("partition", "manager"))
     assert "PARTIAL This configuration survived 1 tested failure" in summary(result)
-    assert "2 other failures were left out." in summary(result)
+    assert "2 other failures were not tested." in summary(result)
     assert "partial</span>" in html(result) and "only 1 of the 3" in document(result)["summary"]
     assert xml.fromstring(junit(result).encode()).find(".//testcase[@name='verdict']/error") is not None
     stored = outlast_in_process("report", result.store, "--json")

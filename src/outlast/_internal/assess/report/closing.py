@@ -64,12 +64,16 @@ def _list_findings(assessment: Assessment) -> Iterator[SummaryItem]:
         yield SummaryItem("", f"- {describe_finding(finding, assessment)} {cause}", OPTIONAL, rows_max=3)
         if finding.suspects:
             yield SummaryItem("", finding.suspects[0].place, OPTIONAL, kind="path")
-    errors = [
-        (item, places) for item, places in merged(assessment.review).items() if item.severity == "error"
-    ]
-    for number, (item, places) in enumerate(errors[:_OTHER_FINDINGS_MAX]):
-        rank = OPTIONAL if number else USEFUL
-        yield SummaryItem("Error", f"{first_place(places)}: {sentence(item.summary)}", rank, rows_max=3)
+    yield from _list_review_errors(assessment, failing[0].cause if failing else "")
+
+
+def _list_review_errors(assessment: Assessment, said: str) -> Iterator[SummaryItem]:
+    """Yield the first errors in the user's files, other than one that the worst finding's cause has ``said``."""
+    errors = merged([item for item in assessment.review if item.severity == "error"])
+    for number, (item, places) in enumerate(list(errors.items())[:_OTHER_FINDINGS_MAX]):
+        text = f"{first_place(places)}: {sentence(item.summary)}"
+        if f"{places}: {item.summary}" not in said:
+            yield SummaryItem("Error", text, OPTIONAL if number else USEFUL, rows_max=3)
 
 
 def _explain(finding: AssessedFinding) -> Iterator[SummaryItem]:
@@ -85,7 +89,7 @@ def _explain(finding: AssessedFinding) -> Iterator[SummaryItem]:
         yield SummaryItem(
             "Line" if suspect.is_proved else "Suspect", suspect.place, kind="path", style="bold"
         )
-        yield SummaryItem("", suspect.text, USEFUL, rows_max=1)
+        yield SummaryItem("", suspect.text or dict(suspect.context).get(suspect.line, ""), USEFUL)
         yield SummaryItem("", without_sentences_of(suspect.reason, finding.cause), OPTIONAL)
 
 

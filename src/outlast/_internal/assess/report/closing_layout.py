@@ -13,6 +13,7 @@ from typing import Final, Literal
 from rich.cells import cell_len
 from rich.console import Console
 
+from outlast._internal.assess.report.lead import split_sentences
 from outlast._internal.results.report.lines import Lines, Span, wrap
 
 WIDTH: Final = 80
@@ -25,8 +26,8 @@ USEFUL: Final = 1
 OPTIONAL: Final = 2
 """The ranks of the items. If the summary is too long, the last item of the highest rank is dropped first."""
 
-_ARGUMENT: Final = re.compile(r"""(?:[^\s'"]|'[^']*'|"[^"]*")+""")
-"""Matches an argument as ``shlex.quote`` writes it."""
+_ARGUMENT: Final = re.compile(r"""(?:--seed )?(?:[^\s'"]|'[^']*'|"[^"]*")+""")
+"""Matches an argument as ``shlex.quote`` writes it. A seed stays with its option."""
 
 _Row = tuple[Span, Span]
 
@@ -69,7 +70,7 @@ def _drop_items(items: Sequence[SummaryItem], rows_max: int) -> list[SummaryItem
 
 def _draw(item: SummaryItem) -> list[_Row]:
     if item.kind == "prose":
-        texts = _clip(item.text, _TEXT_WIDTH, item.rows_max)
+        texts = _clip(_drop_sentences(item.text, item.rows_max), _TEXT_WIDTH, item.rows_max)
     else:
         texts = _break_command(item.text) if item.kind == "command" else [_shorten_path(item.text)]
     rows = []
@@ -90,6 +91,19 @@ def _measure(items: list[SummaryItem]) -> int:
     """Return the rows that items take on the screen, where a long path is wrapped."""
     widths = [cell_len(lead[0] + text[0]) for item in items for lead, text in _draw(item)]
     return sum(max(1, math.ceil(width / WIDTH)) for width in widths)
+
+
+def _drop_sentences(text: str, rows_max: int) -> str:
+    """Leave out the sentences that would be cut, if those before them fill all rows but one."""
+    sentences = split_sentences(text)
+    for kept in range(len(sentences) - 1, 0, -1):
+        shorter = " ".join(sentences[:kept])
+        if (
+            len(wrap(text, _TEXT_WIDTH)) > rows_max
+            and rows_max - 1 <= len(wrap(shorter, _TEXT_WIDTH)) <= rows_max
+        ):
+            return shorter
+    return text
 
 
 def _clip(text: str, width: int, rows_max: int) -> list[str]:

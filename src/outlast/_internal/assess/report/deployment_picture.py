@@ -92,6 +92,10 @@ def _locate_problems(
         return {(writer.node, "postgres"): "went on writing" for writer in data.writers if writer.node}
     if data.history.programs and not finding.caused_by_cluster:
         return {("", ""): "failed"}
+    if finding.kind is FindingKind.NO_FAILOVER and not finding.stuck_host:
+        at_s = _choose_moment(view, finding)
+        standbys = [node for node in node_names(data.history) if _role_at(view, node, at_s) == "standby"]
+        return {(node, "postgres"): "did not take over" for node in standbys}
     if not finding.stuck_host:
         return {}
     problem = describe_problem(finding)

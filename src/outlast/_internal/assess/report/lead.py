@@ -9,10 +9,11 @@ from typing import Final, Literal
 
 from outlast._internal.assess.report.exceptions import listed_failures
 from outlast._internal.assess.report.findings import by_severity, fails, is_intended_wait
+from outlast._internal.assess.report.labels import proof_text
 from outlast._internal.assess.report.summary import count_exceptions, has_fix_passed_selection, overall_result
 from outlast._internal.assess.report.wording import count, listed, seconds, sentence
 from outlast._internal.deployment.titles import program_title
-from outlast._internal.results.history.assessment import AssessedFinding, Assessment, FindingKind
+from outlast._internal.results.history.assessment import AssessedFinding, Assessment, FindingKind, TriedRemedy
 from outlast._internal.results.history.coverage import TAKES_OVER, HostDuty
 
 _PROBLEMS: Final = {
@@ -160,8 +161,17 @@ def count_results(assessment: Assessment) -> str:
     if worst_finding(assessment) and (exceptions := count_exceptions(assessment)):
         sentences.append(f"The report also has {exceptions}.")
     if left_out := len(assessment.not_selected):
-        sentences.append(f"{count(left_out, 'other failure')} {'was' if left_out == 1 else 'were'} left out.")
+        sentences.append(
+            f"{count(left_out, 'other failure')} {'was' if left_out == 1 else 'were'} not tested."
+        )
     return " ".join(sentences)
+
+
+def describe_proof(remedy: TriedRemedy, assessment: Assessment) -> str:
+    """Return a phrase that states how much of the assessment's recommended change was verified."""
+    if not remedy.verified and has_fix_passed_selection(assessment):
+        return "verified only on the selected failures"
+    return proof_text(remedy)
 
 
 def describe_fix(assessment: Assessment) -> FixStatus | None:
@@ -185,8 +195,10 @@ def describe_fix(assessment: Assessment) -> FixStatus | None:
     if remedy:
         return FixStatus("none", "Not verified", sentence(remedy.result))
     worst = worst_finding(assessment)
-    if worst and any(suspect.is_proved for suspect in worst.suspects):
-        return FixStatus("partial", "Cause proved", sentence(worst.no_remedy))
+    if worst and worst.suspects and worst.suspects[0].is_proved:
+        return FixStatus(
+            "partial", "Cause proved", f"It is {worst.suspects[0].place}. Changing that is left to you."
+        )
     if assessment.program:
         return FixStatus("none", "Not verified", "Outlast advises on your program, but does not change it.")
     return FixStatus("none", "None verified")

@@ -23,6 +23,7 @@ from outlast._internal.assess.report.inconclusive import (
 from outlast._internal.assess.report.labels import change_heading, verdict_label
 from outlast._internal.assess.report.setbacks import setback_lines
 from outlast._internal.assess.report.suspects import group_suspects
+from outlast._internal.postgres.editing.diff import CONTEXT_LINES
 from outlast._internal.results.history.assessment import Assessment
 from outlast._internal.results.report.advice import advice_parts
 from outlast._internal.results.report.review import merged
@@ -59,6 +60,7 @@ def _render(assessment: Assessment, runs: PageRuns) -> str:
         runs=runs,
         draw_deployment=draw_deployment,
         worst_rows=recovery.worst_rows(assessment),
+        context_lines=CONTEXT_LINES,
         scripts=name_scripts(assessment),
         label=verdict_label(assessment),
         acceptance_notes=list(acceptance_notes(assessment)),

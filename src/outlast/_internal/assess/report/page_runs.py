@@ -14,7 +14,7 @@ from outlast._internal.assess.report.findings import by_severity
 from outlast._internal.assess.report.lead import list_causes
 from outlast._internal.base.errors import HistoryError
 from outlast._internal.results.history.assessment import AssessedFinding, Assessment, TestedFailure
-from outlast._internal.results.history.coverage import HostDuty
+from outlast._internal.results.history.coverage import HostDuty, is_tour_step
 from outlast._internal.results.history.store import is_stored, load_run
 from outlast._internal.results.report.html.figures import figures
 from outlast._internal.results.report.html.merged_log import ROWS_MAX, LogRow, StatedCause
@@ -28,12 +28,18 @@ _FEWEST_ROWS: Final = 100
 
 @dataclass(frozen=True, slots=True)
 class _WantedRun:
-    """A run that a cell, a row or a finding refers to."""
+    """A run that a cell, a row or a finding refers to.
+
+    Attributes:
+        outage_ended: False if writes had not resumed by themselves. The run alone does not say that.
+        number: The number of ``finding``.
+    """
 
     store: str
     title: str
     has_failed: bool
     with_fix: bool = False
+    outage_ended: bool = True
     finding: AssessedFinding | None = None
     number: int = 0
 
@@ -110,6 +116,7 @@ class PageRuns:
             ident=ident,
             wanted=run,
             view=view,
+            is_step=is_tour_step(view.run.drill),
             explanation=" ".join(list_causes(finding)) if finding else summarize(view.run).headline,
             figures=[figure for figure in figures(view.run) if figure.leading and figure.value is not None],
             chart=view.chart(ident, is_detailed=False),
@@ -148,11 +155,25 @@ class PageRuns:
 def _list_wanted(assessment: Assessment) -> Iterator[_WantedRun]:
     findings = by_severity(assessment.findings)
     for number, finding in enumerate(findings, start=1):
-        yield _WantedRun(finding.store, finding.failure, True, finding=finding, number=number)
+        yield _WantedRun(
+            finding.store,
+            finding.failure,
+            True,
+            outage_ended=finding.outage_ended,
+            finding=finding,
+            number=number,
+        )
     for failure in assessment.tested:
-        yield _WantedRun(failure.store, failure.title, bool(failure.fails_with or failure.accepted_kinds))
+        has_failed = bool(failure.fails_with or failure.accepted_kinds)
+        yield _WantedRun(failure.store, failure.title, has_failed, outage_ended=failure.outage_ended)
     for failure in assessment.tested_with_fix:
-        yield _WantedRun(failure.store, failure.title, bool(failure.fails_with), with_fix=True)
+        yield _WantedRun(
+            failure.store,
+            failure.title,
+            bool(failure.fails_with),
+            with_fix=True,
+            outage_ended=failure.outage_ended,
+        )
     for finding in findings:
         if finding.remedy:
             yield _WantedRun(finding.remedy.store, finding.failure, False, with_fix=True)

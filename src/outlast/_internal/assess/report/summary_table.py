@@ -73,7 +73,7 @@ def add_summary_table(out: Lines, assessment: Assessment) -> None:
     names = {failure.name for failure in (*shown, *new)}
     shown += [failure for failure in assessment.tested_with_fix if failure.name in names]
     if not all(failure.outage_ended for failure in shown):
-        out.prose("Outlast stopped waiting before the outage ended.", "dim", ("> ", "dim"))
+        out.prose("The outage had not ended by itself when Outlast stopped waiting.", "dim", ("> ", "dim"))
     if counts_from_healing(shown):
         out.prose(AFTER_HEALING, "dim", ("* ", "dim"))
     add_guesses(out, guesses)

@@ -33,7 +33,8 @@ from outlast._internal.assess.report.findings import FindingEntry, finding_entri
 from outlast._internal.assess.report.guesses import add_guesses, guess_marks, with_guesses
 from outlast._internal.assess.report.headline import add_early_end, add_headline
 from outlast._internal.assess.report.inconclusive import INCONCLUSIVE_RUNS, describe_inconclusive_runs
-from outlast._internal.assess.report.labels import change_heading, proof_text, tested_failures_passed
+from outlast._internal.assess.report.labels import change_heading, tested_failures_passed
+from outlast._internal.assess.report.lead import describe_proof
 from outlast._internal.assess.report.recovery import (
     footnotes,
     recovery_rows,
@@ -165,7 +166,7 @@ def _accept_waits(out: Lines, assessment: Assessment) -> None:
 
 def _patch(out: Lines, assessment: Assessment, remedy: TriedRemedy) -> None:
     """Add the recommended change with its cost and its diffs. The steps for running hosts can fill many screens."""
-    out.heading(f"{change_heading(remedy)} ({proof_text(remedy)})")
+    out.heading(f"{change_heading(remedy)} ({describe_proof(remedy, assessment)})")
     out.field("Settings", change_text(remedy))
     out.field("Result", rerun_result(remedy))
     out.field_list("Worse", setback_lines(assessment), "yellow")
@@ -307,7 +308,7 @@ def _recommendation(out: Lines, assessment: Assessment, verbose: bool) -> None:
     if (remedy := assessment.recommendation) is None:
         return
     out.heading(change_heading(remedy))
-    _settings(out, "Settings", remedy, proof_text(remedy))
+    _settings(out, "Settings", remedy, describe_proof(remedy, assessment))
     out.field_list("Worse", setback_lines(assessment), "yellow")
     if not remedy.verified:
         out.field("Next", unverified_advice(assessment))

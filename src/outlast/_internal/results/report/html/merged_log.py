@@ -35,8 +35,6 @@ ROWS_MAX: Final = 3000
 OUTLAST: Final = "Outlast"
 PROGRAM: Final = "your program"
 """The hosts of the rows that come from Outlast's own observations, and from the user's program."""
-_LEAD_NS: Final = 3_000_000_000
-"""How long before the workload the rows begin. A reused lab's logs also have earlier runs."""
 _TEXT_CHARS_MAX: Final = 600
 _SAME_TIME_S: Final = 0.05
 _CUT_MARK: Final = "… the first "
@@ -127,7 +125,7 @@ class LogMerger:
     def _read_files(self) -> list[LogRow]:
         if not self._start_time_ns:
             return []
-        groups = LineGroups(fault_breaks_ns(self._history.faults))
+        groups = LineGroups(sorted([self._history.start_ns, *fault_breaks_ns(self._history.faults)]))
         files = [(PROGRAM, "output", PROGRAM_LOG)]
         for host, logs in self._summary.logs.items():
             files += [(host, log, f"{host}-{log}.log") for log in logs]
@@ -138,13 +136,12 @@ class LogMerger:
         return [self._to_row(line) for line in groups.lines()]
 
     def _read_file(self, host: str, log: str, name: str) -> Iterator[LogExcerpt]:
-        start_ns = self._history.start_ns
-        shift_ns = self._start_time_ns - start_ns
+        shift_ns = self._start_time_ns - self._history.start_ns
         with (self._folder / name).open("rb") as file:
             for time_ns, text, _is_timed in time_lines(file, self._history.end_ns + shift_ns):
                 if text.startswith(_CUT_MARK):
                     self._omissions.append(f"The run kept only the end of {name}.")
-                elif text and time_ns - shift_ns >= start_ns - _LEAD_NS:
+                elif text and time_ns:
                     yield LogExcerpt(time_ns - shift_ns, host, source_of(text, log), text)
 
     def _read_excerpts(self) -> list[LogRow]:
@@ -185,14 +182,18 @@ class LogMerger:
                 yield LogRow(step.at_s, call.host, _SCRIPT, sentence, severity=Severity.WARNING)
 
     def _shorten(self, rows: list[LogRow], rows_max: int) -> list[LogRow]:
-        """Keep the evidence and the events, then the complaints, and then the lines nearest to the decisive one."""
+        """Keep the evidence and the events, then the complaints, and then the lines nearest to the decisive one.
+
+        Lines from before the workload go first, because a reused lab's logs also have earlier runs.
+        """
         if len(rows) <= rows_max:
             return rows
         focus_s = next((row.at_s for row in rows if row.rank == 1), self._fault_s)
 
-        def dispensability(row: LogRow) -> tuple[bool, bool, float]:
+        def dispensability(row: LogRow) -> tuple[bool, bool, bool, float]:
             is_essential = row.rank or row.host == OUTLAST
-            return not is_essential, not (row.severity or row.host == PROGRAM), abs(row.at_s - focus_s)
+            is_notable = row.severity or row.host == PROGRAM
+            return not is_essential, row.at_s < 0, not is_notable, abs(row.at_s - focus_s)
 
         kept = set(sorted(rows, key=dispensability)[:rows_max])
         lines = plural(len(rows) - len(kept), "line was", "lines were")
