@@ -174,3 +174,11 @@ def test_a_suspect_that_looks_like_a_secret_keeps_its_indentation(tmp_path):
 def test_a_run_whose_writes_resumed_only_after_the_healing_says_so(tmp_path):
     runs = words(html(stored_assessment(tmp_path))).split("← Overview")[1:]
     assert ["ended only because Outlast healed the fault" in run for run in runs] == [True, False]
+
+
+def test_a_proved_line_that_is_left_to_the_user_leads_to_the_run_that_proved_it(tmp_path):
+    assessment = stored_assessment(tmp_path)
+    proof = run_with_logs(tmp_path / "runs/c/cured", {("pg-node-2", "pgbouncer"): [(1.0, "LOG process up")]})
+    finding = replace(assessment.findings[0], remedy=None, proof_store=proof)
+    text = html(replace(assessment, findings=(finding,), recommendation=None))
+    assert '<a href="#run-3">Open the run that passed' in text and "It is pg-node-2/pgbouncer.ini:4." in text

@@ -175,6 +175,7 @@ def _list_wanted(assessment: Assessment) -> Iterator[_WantedRun]:
             outage_ended=failure.outage_ended,
         )
     for finding in findings:
+        yield _WantedRun(finding.proof_store, finding.failure, False, with_fix=True)
         if finding.remedy:
             yield _WantedRun(finding.remedy.store, finding.failure, False, with_fix=True)
     titles = {failure.name: failure.title for failure in assessment.tested}

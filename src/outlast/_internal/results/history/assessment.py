@@ -115,6 +115,7 @@ class AssessedFinding:
         stuck_host: The host of the first hop that was stuck, or of the duty that failed, or "".
         stuck_program: The program of that hop, or "".
         stuck_problem: What probes found wrong with that hop, such as ``down``, or "" if they did not find it.
+        proof_store: The directory of the run in which an edit of the proved lines cured the finding, or "".
     """
 
     kind: FindingKind
@@ -146,6 +147,7 @@ class AssessedFinding:
     stuck_host: str = ""
     stuck_program: str = ""
     stuck_problem: str = ""
+    proof_store: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
