@@ -134,7 +134,15 @@ def _confirmed(
         stuck_host=sighting.stuck_host,
         stuck_program=sighting.stuck_program,
         stuck_problem=sighting.stuck_problem,
+        proof_store=_find_proof(lead, proposal),
     )
+
+
+def _find_proof(finding: Confirmed, proposal: FixProposal) -> str:
+    """Return the directory of the run in which edits of lines cured a finding, or ""."""
+    cure = proposal.lines.cure_of(finding)
+    outcome = finding.attempt(cure.settings).outcome if cure else None
+    return outcome.store if outcome else ""
 
 
 def _describe(finding: Confirmed, proposal: FixProposal, *, is_cured: bool) -> Occurrence:
@@ -277,7 +285,7 @@ def _tested(case: FailureCase, runs: Sequence[RunOutcome]) -> TestedFailure:
         outage_ended=all(run.outage_ended for run in timed),
         recovery_s=max((run.recovery_s for run in timed if run.recovery_s is not None), default=None),
         accepted=case.is_accepted_by_name,
-        guesses=experiment.failure.guesses if experiment.place.has_labs else (),
+        guesses=_guesses(case, runs),
         compared=worst.compared,
         not_compared=worst.not_compared,
         downtime_accepted=case.is_downtime_accepted,
@@ -314,6 +322,15 @@ def _tested(case: FailureCase, runs: Sequence[RunOutcome]) -> TestedFailure:
     if rto_s is None or outage_s is None or note:
         return replace(row, meets_rto=None, note=note)
     return replace(row, meets_rto=True, note=note)
+
+
+def _guesses(case: FailureCase, runs: Sequence[RunOutcome]) -> tuple[str, ...]:
+    """Return the guesses that can decide a failure, and those that its runs were seen to depend on."""
+    if not case.experiment.place.has_labs:
+        return ()
+    seen = [difference for run in runs for difference in run.differences if difference.is_guess]
+    texts = (f"{difference.yours}, so the lab supplied it" for difference in seen)
+    return tuple(dict.fromkeys((*case.experiment.failure.guesses, *texts)))
 
 
 def _was_cut_short(case: FailureCase, run: RunOutcome) -> bool:

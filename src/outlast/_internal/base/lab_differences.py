@@ -60,6 +60,7 @@ class LabDifference(Documented):
             node rejoins, or how clients find the primary.
         replaces: The part of the user's cluster that the lab replaces with a stand-in, or None. A failure that the
             stand-in could have caused becomes ``unknown``, unless the user accepts the differences.
+        is_guess: Whether the lab assumed something in the cluster's favour, and a run's result depended on that.
     """
 
     file: str
@@ -68,12 +69,15 @@ class LabDifference(Documented):
     lab: str
     decisive: bool = True
     replaces: ReplacedPart | None = None
+    is_guess: bool = False
 
     def to_document(self) -> dict[str, JSON]:
-        """Return the JSON document, which has ``replaces`` only if that is set."""
+        """Return the JSON document, which has ``replaces`` and ``is_guess`` only if they are set."""
         document = document_of(self)
         if self.replaces is None:
             del document["replaces"]
+        if not self.is_guess:
+            del document["is_guess"]
         return document
 
     @property

@@ -98,6 +98,7 @@ class StackHost:
         addresses: The host's addresses on ``device``. The first is the main address.
         files: The host's files, by absolute path.
         versions: The version of each program on the user's real host, by program.
+        empty_directories: The empty directories among the user's files.
     """
 
     name: str
@@ -105,6 +106,7 @@ class StackHost:
     device: str = "eth0"
     files: dict[str, HostFile] = field(default_factory=dict)
     versions: dict[str, str] = field(default_factory=dict)
+    empty_directories: list[str] = field(default_factory=list)
 
     @property
     def address(self) -> str:
@@ -210,7 +212,8 @@ class Stack:
         """Return a short hash of the user's files and the observed facts."""
         files = [file for host in self.hosts for _, file in sorted(host.files.items()) if file.origin]
         files += filter(None, [*self.shared_files, self.versions_file])
-        contents = [*(file.content for file in files), *filter(None, [self.observed])]
+        contents: list[object] = [*(file.content for file in files), *filter(None, [self.observed])]
+        contents += [path for host in self.hosts for path in host.empty_directories]
         return hashlib.sha256(repr(contents).encode()).hexdigest()[:8]
 
 

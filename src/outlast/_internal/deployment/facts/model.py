@@ -22,6 +22,8 @@ WITHOUT_RELOAD: Final = ("haproxy", "etcd", "zookeeper", "vip-manager")
 
 LOCAL_SOCKET: Final = "local"
 ROLE_ATTRIBUTES: Final = ("SUPERUSER", "INHERIT", "LOGIN", "REPLICATION")
+DOES_NOT_EXIST: Final = "it does not exist"
+"""The value of ``PermissionFact.problem`` for a missing file or directory."""
 DATABASES_LISTED_MAX: Final = 100
 
 LoginPurpose = Literal["replication", "rewind", "rebuild", "repmgr", "monitoring"]

@@ -196,9 +196,12 @@ def _read_host(stack: Stack, host: StackHost, top: Path, *, for_review: bool) ->
             )
         elif os.path.isdir(path) and _is_inside(path, root):  # noqa: PTH112 - pathlib raises without permission
             try:
-                waiting += sorted(path.iterdir())
+                entries = sorted(path.iterdir())
             except OSError as error:
                 raise ConfigError(f"cannot read the directory: {error.strerror}", file=str(path)) from None
+            waiting += entries
+            if not entries and path != top:
+                host.empty_directories.append(name)
         elif reason := unreadable_reason(path, root if path.is_symlink() else ""):
             stack.differ(str(path), reason, "the lab leaves it out")
             skipped[name] = reason

@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 
 from outlast._internal.base.wording import joined
 from outlast._internal.deployment.facts.model import (
     DATABASES_LISTED_MAX,
+    DOES_NOT_EXIST,
     FACTS_FILE,
     RoleFact,
     RoleSetting,
     ServerFact,
     SlotFact,
 )
-from outlast._internal.deployment.hosts import HostFile, Stack
+from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
 from outlast._internal.lab.interfaces.assessment import Remedy
 from outlast._internal.review.files.observed import observed_problems
 
@@ -73,6 +74,18 @@ def withhold_programs(stack: Stack) -> None:
                 host.files[permission.target] = replace(
                     host.files.get(permission.target, HostFile(b"")), is_executable=False
                 )
+
+
+def lacks_directory(stack: Stack, host: StackHost, path: str) -> bool:
+    """Return whether a directory, or one above it, was seen to be absent."""
+    observed = stack.observed.host(host.name) if stack.observed else None
+    for permission in observed.permissions if observed else ():
+        if permission.problem == DOES_NOT_EXIST and permission.use in ("write", "archive"):
+            # To write a file, a service needs only its directory.
+            target = PurePosixPath(permission.target)
+            if PurePosixPath(path).is_relative_to(target.parent if permission.use == "write" else target):
+                return True
+    return False
 
 
 def _primary(stack: Stack) -> ServerFact | None:

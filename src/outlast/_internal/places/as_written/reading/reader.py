@@ -34,6 +34,7 @@ from outlast._internal.places.as_written.production import observed
 from outlast._internal.places.as_written.production.archive import note_shared_directories
 from outlast._internal.places.as_written.production.auth_query import require_auth_function
 from outlast._internal.places.as_written.production.client_ports import read_ports_of
+from outlast._internal.places.as_written.production.directories import note_directories
 from outlast._internal.places.as_written.production.entry import (
     application,
     entry_of,
@@ -135,6 +136,7 @@ def read_stack(
     note_units(stack)
     start_as_new(stack)
     note_shared_directories(stack)
+    note_directories(stack)
     hold_back(stack)
     _supply_watchdogs(stack, patch or {})
     _note_virtual_addresses(stack)

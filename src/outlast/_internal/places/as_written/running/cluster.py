@@ -46,7 +46,7 @@ from outlast._internal.places.as_written.running.entries import probed_entries
 from outlast._internal.places.as_written.running.hop_layout import current_layout
 from outlast._internal.places.as_written.running.runbook import LabRunbook
 from outlast._internal.places.as_written.running.server_review import server_review_notes
-from outlast._internal.places.as_written.sandbox import host_secrets, hosts
+from outlast._internal.places.as_written.sandbox import directory_use, host_secrets, hosts
 from outlast._internal.places.as_written.sandbox.script_calls import TracedHost, read_calls
 from outlast._internal.places.as_written.section import ROUTE
 from outlast._internal.postgres.features.primary import PrimarySession
@@ -417,7 +417,7 @@ class StackCluster(HostControl, FeaturedServers):
         return drill
 
     async def within_limits(self, recordings: Path, work: Coroutine[Any, Any, None]) -> None:
-        """Await the run ``work``. Then record any unsupported commands and failing archivers that the run revealed.
+        """Await the run ``work``. Then record the differences from the user's files that the run revealed.
 
         Each server's start time is recorded during the run. Behind a pooler on the same host, the start time is the
         only way to tell which server a client reached.
@@ -431,6 +431,7 @@ class StackCluster(HostControl, FeaturedServers):
         finally:
             self._recordings = None
         self._note_unsupported()
+        await asyncio.to_thread(self._note_used_directories)
         await self.note_failing_archivers()
 
     async def _note_server(self, node: str, recordings: Path) -> None:
@@ -474,6 +475,14 @@ class StackCluster(HostControl, FeaturedServers):
             if (log := self.log_files(name).get(UNSUPPORTED))
         ]
         self._add_differences(added)
+
+    def _note_used_directories(self) -> None:
+        supplied = {name: directory_use.load(self.lab.hosts[name].folder) for name in self.facts["hosts"]}
+        calls = self.script_calls(now_ns(), ()) if any(supplied.values()) else []
+        for name, directories in supplied.items():
+            called = {call.path for call in calls if call.host == name}
+            root = hosts.root_of(self.lab, name)
+            self._add_differences(list(directory_use.used_directories(directories, root, called)))
 
     def _last_command(self, log: Path) -> str:
         command = end_of(log).decode().splitlines()[-1].split(" ", 2)[-1]

@@ -6,6 +6,7 @@ import json
 import os
 import shutil
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from ipaddress import IPv4Interface, IPv4Network
 from pathlib import Path
 from typing import Final
@@ -24,8 +25,15 @@ from outlast._internal.places.as_written.guest import client as guest_client
 from outlast._internal.places.as_written.guest import firmware, store
 from outlast._internal.places.as_written.guest.seal import SealPlan
 from outlast._internal.places.as_written.production.archive import shared_directories
+from outlast._internal.places.as_written.production.directories import supplied_directories
 from outlast._internal.places.as_written.production.entry import virtual_addresses
-from outlast._internal.places.as_written.sandbox import host_secrets, roots, script_marks, shares
+from outlast._internal.places.as_written.sandbox import (
+    directory_use,
+    host_secrets,
+    roots,
+    script_marks,
+    shares,
+)
 from outlast._internal.places.as_written.software import programs
 from outlast._internal.places.as_written.software.postgres_features import socket_links
 
@@ -181,7 +189,9 @@ async def _make_host(
     root, data = made.folder / firmware.ROOT, host_facts(host)["data"]
     await _make_disk(lab, root)
     root_of(lab, host.name).symlink_to(os.path.relpath(root.resolve(), "/run"))
-    own = StackHost(host.name, host.addresses, host.device, dict(host.files))
+    supplied = [directory.to_document() for directory in supplied_directories(stack, host)]
+    await made.put(directory_use.FILE, json.dumps(supplied).encode())
+    own = replace(host, files=dict(host.files))
     roots.supply_system(own, stack, socket_links(stack, host, builds.postgres))
     if roots.is_supplied_etcd(host):
         own.supply("/etc/systemd/system/etcd.service.d/lab.conf", _IDLE_ETCD)

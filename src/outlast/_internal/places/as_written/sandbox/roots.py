@@ -17,13 +17,17 @@ from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
 from outlast._internal.deployment.services import services_of
 from outlast._internal.deployment.stack.facts import (
     host_facts,
-    included_directories,
     postgres_home,
     statements,
 )
 from outlast._internal.lab.hosts.certificates import Authority
 from outlast._internal.places.as_written.guest.init import SETTINGS, InitSettings
 from outlast._internal.places.as_written.guest.processes import SSH_USER
+from outlast._internal.places.as_written.production.directories import (
+    STATED_PATH,
+    directories_to_create,
+    is_directory_setting,
+)
 from outlast._internal.places.as_written.production.formation import home_of
 from outlast._internal.places.as_written.production.settings import server_settings
 from outlast._internal.places.as_written.software.programs import locate
@@ -41,9 +45,6 @@ _DIRECTORIES: Final = (
 _USERS: Final = re.compile(
     r"(?m)(?:^[ \t]*(?:User|Group) *= *|\b(?:script_user|user|group|sudo -u|su -) +|^user\s*=\s*)([a-z_][\w-]*)"
     r"|\b([a-z_][\w-]*)@"
-)
-_STATED_PATH: Final = re.compile(
-    r"""(?m)(?:([\w-]+)['"]?[ \t]*[:= ][ \t]*['"]?|(?<=[\s'">]))(/[\w@%.-][\w@%./-]*)"""
 )
 _TLS_KEY: Final = re.compile(r"(?i)(cert|crt|key|(?<![a-z])ca)[_-]?(file)?$")
 _AUTHORITY_KEY: Final = re.compile(r"(?i)(?<![a-z])ca|rootcert")
@@ -71,7 +72,7 @@ def tls_paths(host: StackHost) -> dict[str, bool]:
     """Map each certificate or key path in a host's configuration to True if it is a CA certificate, or else False."""
     return {
         path: bool(_AUTHORITY_KEY.search(key))
-        for key, path in _STATED_PATH.findall(statements(host))
+        for key, path in STATED_PATH.findall(statements(host))
         if _TLS_KEY.search(key) and "ssh" not in (key + path).lower()
     }
 
@@ -147,20 +148,14 @@ def supply_system(host: StackHost, stack: Stack, links: Mapping[str, str]) -> No
         for at in server_settings(stack, "log_destination", host)
     ):
         logs += ["/var/log/*/*.csv", f"{data}/*log/*.csv"]
-    for key, path in _STATED_PATH.findall(text):
-        is_directory = (
-            bool(re.search(r"(?i)(dir|directory|directories|chroot)$", key)) and "data" not in key.lower()
-        )
-        directories.append(path if is_directory else str(PurePosixPath(path).parent))
+    for key, path in STATED_PATH.findall(text):
         if "log" in key.lower() and not path.startswith("/dev/"):
-            logs.append(f"{path}/*.log" if is_directory else path)
-    directories += included_directories(host)
+            logs.append(f"{path}/*.log" if is_directory_setting(key) else path)
+    directories += directories_to_create(stack, host)
     if is_supplied_etcd(host):
         logs = []
     wanted = [
-        directory
-        for directory in dict.fromkeys(directories)
-        if not f"{directory}/".startswith(f"{data}/") and "%" not in directory
+        directory for directory in dict.fromkeys(directories) if not f"{directory}/".startswith(f"{data}/")
     ]
     host.supply(
         SETTINGS,

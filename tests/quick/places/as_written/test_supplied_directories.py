@@ -1,0 +1,72 @@
+"""The lab lists each directory that it creates on a guess, and a command that uses one prevents a pass."""
+
+import shutil
+
+import pytest
+from lab_ssh import EXAMPLE
+
+from outlast._internal.deployment.facts.model import (
+    DOES_NOT_EXIST,
+    ClusterFacts,
+    ObservedHost,
+    PermissionFact,
+)
+from outlast._internal.places.as_written.production.directories import (
+    directories_to_create,
+    supplied_directories,
+)
+from outlast._internal.places.as_written.reading.reader import read_stack
+from outlast._internal.places.as_written.sandbox.directory_use import used_directories
+
+HOOK = "/etc/patroni/role-change.sh"
+BACKUPS = "/var/backups/patroni"
+COPY = f"cp /etc/hostname {BACKUPS}/name.$(date +%s)\n"
+
+
+@pytest.fixture
+def prod(tmp_path):
+    return shutil.copytree(EXAMPLE, tmp_path / "prod")
+
+
+def read_with(prod, lines):
+    with (prod / f"db1{HOOK}").open("a") as script:
+        script.write(lines)
+    stack = read_stack([str(prod)])
+    return stack, stack.hosts[0]
+
+
+def test_the_directories_of_packages_are_not_guesses(prod):
+    assert supplied_directories(*read_with(prod, "date > /tmp/at; date > /var/log/postgresql/at\n")) == []
+
+
+def test_a_supplied_directory_is_listed_and_decides_only_the_runs_that_use_it(prod, tmp_path):
+    stack, host = read_with(prod, COPY)
+    (listed,) = [difference for difference in stack.differences if BACKUPS in difference.yours]
+    assert listed.file.endswith(f"db1{HOOK}") and not listed.decisive
+    supplied = supplied_directories(stack, host)
+    assert not list(used_directories(supplied, tmp_path, {"/etc/other.sh"}))
+    (used,) = used_directories(supplied, tmp_path, {HOOK})
+    assert used.decisive and used.is_guess and not stack.gaps
+
+
+def test_a_written_file_shows_that_an_untraced_command_used_the_directory(prod, tmp_path):
+    (tmp_path / BACKUPS[1:]).mkdir(parents=True)
+    (tmp_path / BACKUPS[1:] / "name").touch()
+    assert list(used_directories(supplied_directories(*read_with(prod, COPY)), tmp_path, ()))
+
+
+def test_an_empty_directory_confirms_the_guess(prod):
+    (prod / f"db1{BACKUPS}").mkdir(parents=True)
+    stack, host = read_with(prod, COPY)
+    assert supplied_directories(stack, host) == [] and BACKUPS in directories_to_create(stack, host)
+
+
+def test_a_script_that_creates_its_directory_gets_no_help(prod):
+    assert BACKUPS not in directories_to_create(*read_with(prod, f"mkdir -p {BACKUPS}\n{COPY}"))
+
+
+def test_a_directory_that_was_seen_to_be_absent_is_not_supplied(prod):
+    stack, host = read_with(prod, COPY)
+    absent = PermissionFact("patroni", "postgres", "write", f"{BACKUPS}/name", HOOK, DOES_NOT_EXIST)
+    stack.observed = ClusterFacts(observed_at="", hosts=[ObservedHost(name="db1", permissions=[absent])])
+    assert BACKUPS not in directories_to_create(stack, host)
