@@ -58,6 +58,8 @@ class AssessArguments:
     allow_network: bool = False
     kubernetes: str | None = None
     allow: tuple[str, ...] = ()
+    inventory: tuple[str, ...] = ()
+    extra_vars: tuple[str, ...] = ()
     typed: AssessArguments | None = None
 
     @property
@@ -85,6 +87,8 @@ class AssessArguments:
                 "--in-place": self.in_place,
                 "--kubernetes": self.kubernetes,
                 "--compose": self.compose,
+                "-i": self.inventory,
+                "-e": self.extra_vars,
                 "--cluster": self.cluster,
                 "--setup": self.setup,
                 "--http": self.http,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from outlast._internal.assess.planning.arguments import AssessArguments
 from outlast._internal.assess.planning.hints import is_workable
@@ -14,6 +15,7 @@ from outlast._internal.assess.sources.own_files import (
     review_for_lab,
     review_of_translated,
 )
+from outlast._internal.assess.sources.playbooks import rendered_sources
 from outlast._internal.base.interrupts import interruptible
 from outlast._internal.places.as_written.section import SYSTEM, facts_of
 from outlast._internal.results.history.review import ReviewItem
@@ -30,8 +32,10 @@ async def read_cluster(
     The review is None unless the sources are the programs' own files. Those that a cluster file lists are reviewed
     with the plan.
     """
-    sources = arguments.sources
     with interruptible():
+        sources = rendered_sources(
+            arguments.sources, arguments.inventory, arguments.extra_vars, listener.progress
+        )
         found = own_files(sources)
         if found and arguments.cluster is None and len(found.whole) > 1:
             raise choice_of_cluster(found, is_workable, translate=arguments.translate)
@@ -57,6 +61,8 @@ async def read_cluster(
         and (review := review_of_translated(found, subject.translated, arguments.ignore))
     ):
         listener.show_review(review)
+    if arguments.inventory:
+        subject = replace(subject, sources=arguments.sources)
     ignored: Sequence[str] = ()
     if subject.spec.system == SYSTEM:
         ignored = facts_of(subject.spec).get("ignore", ())

@@ -50,7 +50,7 @@ class AssessedInputs(Documented):
 
 def name_subject(arguments: AssessArguments) -> str:
     """Return the ``subject`` of an assessment with these arguments."""
-    words = sorted(map(_locate, (*arguments.sources, *arguments.compose)))
+    words = sorted(map(_locate, (*arguments.sources, *arguments.compose, *arguments.inventory)))
     for option, value in (("--cluster", arguments.cluster), ("--kubernetes", arguments.kubernetes)):
         if value is not None:
             words += [option, value]

@@ -17,7 +17,11 @@ from outlast._internal.frontends.cli.output import warn
 from outlast._internal.frontends.cli.report_files import check_outputs
 from outlast._internal.review.catalog import require_rules
 
-FOR_A_REVIEW: Final = ("sources", "review_only", "ignore", "sarif_file", "cluster", "rto", "as_json")
+_FOR_A_PLAYBOOK: Final = ("inventory", "extra_vars")
+FOR_A_REVIEW: Final = (
+    *("sources", "review_only", "ignore", "sarif_file", "cluster", "rto", "as_json"),
+    *_FOR_A_PLAYBOOK,
+)
 _NOT_FOR_A_REVIEW: Final = (
     "html_file",
     "junit_file",
@@ -50,6 +54,7 @@ _OWN_OPTIONS: Final = {
 _FOR_A_PROGRAM: Final = (
     *("setup", "http", "profile", "sets", "accept_differences", "jobs", "resume"),
     *("cluster", "ignore", "sarif_file", "translate", "system", "nodes", "format_"),
+    *_FOR_A_PLAYBOOK,
 )
 
 

@@ -165,8 +165,10 @@ class AssessmentFile:
         self.settings.append(StatedSetting(key, self._anchored(value) if is_path else value, path))
 
     def _read_option(self, key: str, value: object, option: click.Option) -> None:
+        if option.name == "extra_vars" and isinstance(value, dict):
+            value = json.dumps(value, default=str)
         if option.multiple:
-            value = [text for text, _ in self._texts(value, (key,))]
+            value = [self._list_item(option, text) for text, _ in self._texts(value, (key,))]
         elif isinstance(value, list | dict) or value == "":
             raise self.document.error(f"must be a single value, got {kind_of(value)}", (key,))
         else:
@@ -183,6 +185,14 @@ class AssessmentFile:
                 self._add_setting(override.path, override.value, (key, index))
         elif parsed not in ((), None) and parsed is not False:
             self.options[str(option.name)], self.keys[str(option.name)] = parsed, key
+
+    def _list_item(self, option: click.Option, text: str) -> str:
+        """Return an item of an option's list. Ansible's options name files, relative to this one."""
+        if option.name == "inventory" and "," not in text:
+            return str(self._anchored(text))
+        if option.name == "extra_vars" and text.startswith("@"):
+            return f"@{self._anchored(text[1:])}"
+        return text
 
     def _read_program_key(self, key: str, value: object) -> None:
         if key == "argv":

@@ -38,7 +38,7 @@ class MergedArguments:
         for option in given_options():
             self._typed_keys.append(f"workload.command.{option}" if option in PROGRAM_KEYS else option)
         document = read_document(Path(name))
-        replaced = ["sources", "cluster"] if sources or options.compose else []
+        replaced = ["sources", "cluster", "inventory"] if sources or options.compose else []
         replaced += ["argv"] if program else []
         self.unused = [key for key in replaced if key in document.data]
         kept = {key: value for key, value in document.data.items() if key not in replaced}
@@ -84,6 +84,9 @@ class MergedArguments:
             is_idle = (self._is_review and name not in FOR_A_REVIEW) or (
                 typed.dry_run and name.endswith("_file")
             )
+            if name == "extra_vars" and typed.extra_vars:  # as in Ansible, a later value wins
+                values[name] = (*self._file.options[name], *typed.extra_vars)
+                continue
             if is_idle or name in self._typed_keys:
                 self.unused.append(key)
                 continue

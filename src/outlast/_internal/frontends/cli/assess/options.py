@@ -45,3 +45,5 @@ class AssessOptions(RunOptions):
     http: tuple[str, ...] = ()
     exitfirst: bool = False
     last_failed: bool = False
+    inventory: tuple[str, ...] = ()
+    extra_vars: tuple[str, ...] = ()

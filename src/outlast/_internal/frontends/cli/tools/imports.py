@@ -14,12 +14,15 @@ from outlast._internal.base.config.importers.registry import IMPORTERS
 from outlast._internal.base.lab_differences import ACCEPT_OPTION, decisive_summary, described
 from outlast._internal.base.wording import plural
 from outlast._internal.deployment.formats.units import enabled_units
-from outlast._internal.deployment.loose.saving import save
+from outlast._internal.deployment.loose.saving import read_saved_differences, save
 from outlast._internal.deployment.stack.clusters import place
+from outlast._internal.deployment.stack.directory import read_directory
+from outlast._internal.frontends.cli.ansible_options import extra_vars_option, inventory_option
 from outlast._internal.frontends.cli.console import ERR
 from outlast._internal.frontends.cli.differences import accept_option
 from outlast._internal.frontends.cli.options import OutputFile, json_option
 from outlast._internal.frontends.cli.output import MANNER, print_json, write_file
+from outlast._internal.places.ansible.playbook import Playbook, playbook_in
 from outlast._internal.places.as_written.differences.gaps import note_gaps
 from outlast._internal.results.report.literal import literal_text
 from outlast._internal.review.next_steps import naming_next_steps
@@ -45,6 +48,8 @@ if TYPE_CHECKING:
     "--out", "-o", "out_file", type=OutputFile(), metavar="FILE", help="Write to this file instead of stdout."
 )
 @click.option("--hosts", metavar="DIR", help="Save the files unchanged as a directory of hosts instead.")
+@inventory_option
+@extra_vars_option
 @click.option("--system", metavar="NAME", help="Override the cluster manager.")
 @click.option("--nodes", type=click.IntRange(1, 32), metavar="N", help="Override the number of nodes.")
 @click.option("--cluster", metavar="NAME", help="The cluster to import, if the files describe several.")
@@ -72,13 +77,16 @@ def import_(
     timeouts and PostgreSQL version, and marks each as read, assumed or unknown. It then lists the differences from
     your files that keep a run from passing. With -v, it also shows how each line was used. Passwords are not imported.
     """
+    playbook = playbook_in(files, stated.pop("inventory"), stated.pop("extra_vars"))
     if (directory := stated.pop("hosts")) is not None:
         if any((format_, out_file, nodes, *stated.values())):
             raise click.UsageError(
-                "--hosts keeps your files unchanged, so it can be combined only with --json"
+                "--hosts keeps your files unchanged, so it can be combined only with --json, -i and -e"
             )
-        _save_hosts(files, directory, as_json=as_json)
+        _save_hosts(files, playbook, directory, as_json=as_json)
         return
+    if playbook:
+        raise click.UsageError("--inventory requires --hosts DIR")
     if stated.pop("accept_differences"):
         stated["settings"] += ("accept_differences=on",)
     options = ImportOptions(nodes=nodes, **stated)
@@ -98,10 +106,18 @@ def import_(
         ERR.print(literal_text(f"written: {out_file}"))
 
 
-def _save_hosts(files: tuple[str, ...], directory: str, *, as_json: bool) -> None:
-    with naming_next_steps(files, is_workable, is_translating=False):
-        stack = place(files)
-    save(stack, directory)
+def _save_hosts(files: tuple[str, ...], playbook: Playbook | None, directory: str, *, as_json: bool) -> None:
+    if playbook:
+        # Imported here, so that an import of other files starts faster.
+        from outlast._internal.places.ansible.rendering import render
+
+        render(playbook, lambda message: ERR.print(literal_text(message), soft_wrap=True)).save(directory)
+        stack = read_directory(directory)
+        read_saved_differences(stack)
+    else:
+        with naming_next_steps(files, is_workable, is_translating=False):
+            stack = place(files)
+        save(stack, directory)
     # note_gaps also lowers settings to fit the lab. Call it after saving, so that the files are saved unchanged.
     note_gaps(stack)
     if as_json:

@@ -1,0 +1,129 @@
+"""Tells what a command or a task that was not run would have done to a host."""
+
+from __future__ import annotations
+
+import fnmatch
+import posixpath
+import re
+from collections.abc import Collection, Iterator
+from typing import Final
+
+from outlast._internal.deployment.commands import code_of, invocations
+from outlast._internal.deployment.discovery.file_names import kind_by_name
+from outlast._internal.deployment.services import PROGRAMS
+from outlast._internal.places.ansible.guest.journal import Event
+
+_READERS: Final = {
+    *PROGRAMS,
+    *(
+        "patronictl",
+        "etcdctl",
+        "psql",
+        "pgbackrest",
+        "systemctl",
+        "echo",
+        "printf",
+        "cat",
+        "grep",
+        "egrep",
+        "head",
+    ),
+    *(
+        "tail",
+        "ls",
+        "stat",
+        "test",
+        "diff",
+        "wc",
+        "cut",
+        "md5sum",
+        "sha256sum",
+        "chown",
+        "chmod",
+        "chgrp",
+        "mkdir",
+    ),
+    *("restorecon", "chcon", "semanage", "sysctl", "pg_isready"),
+}
+"""The programs that do not change the content of a file that their arguments name."""
+_HARMLESS_MODULES: Final = (
+    *(
+        "debug",
+        "wait_for",
+        "fetch",
+        "find",
+        "acl",
+        "sefcontext",
+        "slurp",
+        "stat",
+        "apt",
+        "dnf",
+        "yum",
+        "package",
+    ),
+    *("pip", "user", "group"),
+)
+_CHANGES_SETTINGS: Final = re.compile(
+    r"(?is)\balter\s+system\b|\bedit-config\b|\bpg_conftool\b.*\b(set|remove)\b|\bpg_autoctl\b[^\n;|&]*\sset\s"
+    r"|\b(patch|put)\b.*/config\b|/config\b.*\b(patch|put)\b"
+)
+_SETTING_MODULES: Final = ("postgresql_set", "postgresql_alter_system")
+_CONFIGURATION: Final = re.compile(
+    r".*\.(ya?ml|conf|cfg|ini|env|json|hcl|service|timer|txt|sh|py|pgpass)|/etc/default/.+"
+)
+_WORD: Final = re.compile(r"[\w./*?@+-]+")
+_REDIRECTED: Final = re.compile(r""">\s*["']?([^\s"';|&]+)""")
+_SYSTEMCTL: Final = {"enable": "enabled", "disable": "disabled", "mask": "masked", "stop": "stopped"}
+
+
+def may_be_configuration(path: str) -> bool:
+    return bool(_CONFIGURATION.fullmatch(path) or kind_by_name(path) or path.endswith("/pool_passwd"))
+
+
+def changes_settings(event: Event) -> bool:
+    """Return whether a task changes the settings of a running server or manager."""
+    if event.kind == "module" and event.names[0] in (*_HARMLESS_MODULES, *_SETTING_MODULES):
+        return event.names[0] in _SETTING_MODULES
+    return bool(_CHANGES_SETTINGS.search(code_of(event.text)))
+
+
+def changed_paths(event: Event, existing: Collection[str]) -> set[str]:
+    """Return the paths that a task may change: a host's existing files, and configuration files that it lacks."""
+    if event.kind == "module":
+        words = [] if event.names[0] in _HARMLESS_MODULES or "/" not in event.path else [event.path]
+    else:
+        words = list(_changed_words(event.text))
+    paths = set()
+    for word in words:
+        pattern = word if word.startswith("/") else f"*/{word.removeprefix('./')}"
+        matches = fnmatch.filter(existing, pattern) or fnmatch.filter(
+            existing, f"*{word}" if "/" in word else ""
+        )
+        paths.update(matches)
+        if not matches and may_be_configuration(word) and (word.startswith("/") or kind_by_name(word)):
+            paths.add(posixpath.normpath(f"/{word.lstrip('/')}"))
+    return paths
+
+
+def _changed_words(script: str) -> Iterator[str]:
+    for line in code_of(script).replace("\\\n", " ").splitlines():
+        yield from (re.sub(r"^\$\{?\w+\}?/", "", target) for target in _REDIRECTED.findall(line))
+        programs = {posixpath.basename(call.program) for call in invocations(line)}
+        if not programs or not programs <= _READERS:
+            words = _WORD.findall(re.sub(r"\$\{?\w+\}?/", " ", line))
+            yield from (word for word in words if re.search(r"\w", word) and re.search("[./]", word))
+
+
+def service_changes(script: str) -> Iterator[tuple[str, str]]:
+    """Yield each unit that a command passes to ``systemctl``, with its new state as the journal names it."""
+    for line in code_of(script).splitlines():
+        for call in invocations(line):
+            words = [word.removesuffix(".service") for word in call.arguments if not word.startswith("-")]
+            if posixpath.basename(call.program) != "systemctl" or not words:
+                continue
+            verb, *units = words
+            states = ["started"] if verb in ("start", "restart") else []
+            states += [_SYSTEMCTL[verb]] if verb in _SYSTEMCTL else []
+            if "--now" in call.arguments:
+                states.append("started" if verb == "enable" else "stopped")
+            yield from ((unit, state) for unit in units for state in states)

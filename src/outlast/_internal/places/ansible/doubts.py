@@ -1,0 +1,183 @@
+"""Judges what a run of a playbook could not compute, by the files that it affects.
+
+Whatever reaches a file that a service reads is asked for, or becomes a decisive difference.
+"""
+
+from __future__ import annotations
+
+import copy
+import posixpath
+import re
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import Final
+
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.base.wording import joined
+from outlast._internal.deployment.commands import code_of
+from outlast._internal.deployment.discovery.file_names import kind_by_name
+from outlast._internal.deployment.hosts import HostFile
+from outlast._internal.deployment.stack.used_files import mark_unread_files
+from outlast._internal.places.ansible.commands import changed_paths, changes_settings, may_be_configuration
+from outlast._internal.places.ansible.guest.journal import UNKNOWN, Event
+from outlast._internal.places.ansible.hosts import RenderedHosts, program_of
+from outlast._internal.places.ansible.messages import first_error
+from outlast._internal.places.ansible.sealed_run import COLLECT_HINT, PlaybookRun
+
+_MARKER: Final = re.compile(rf"(?i){UNKNOWN}(\w+)")
+_UNDEFINED: Final = re.compile(r"'(\w+)' is undefined")
+_STARTS_EMPTY: Final = re.compile(
+    r"/etc/(hosts|environment|profile.*|sysctl.*|postgresql-common/.*)|.*/\.[^/]*"
+)
+"""The files whose packaged content does not matter to a cluster."""
+_OF_ACCOUNTS: Final = re.compile(r".*/\.(bashrc|bash_profile|profile|psqlrc|vimrc)|/etc/profile.*")
+
+
+class Doubts:
+    """What could not be computed for the files that the hosts' services read."""
+
+    def __init__(self, run: PlaybookRun, hosts: RenderedHosts) -> None:
+        self._run, self._hosts = run, hosts.by_inventory_name
+        self._stack = hosts.stack
+        self._by_file: dict[tuple[str, str], list[Event]] = {}
+        self._general: list[Event] = []
+        for event in run.events:
+            if event.host in self._hosts or not event.host or event.kind == "stopped":
+                self._sort(event)
+            elif _matters_from_outside(event):
+                self._general.append(event)
+        self._read = self._find_read_files()
+
+    def _sort(self, event: Event) -> None:
+        if event.kind == "wrote":  # it replaces whatever happened to the file before
+            inherited = [doubt for path in event.names for doubt in self._by_file.get((event.host, path), ())]
+            self._by_file[event.host, event.path] = [replace(doubt, path=event.path) for doubt in inherited]
+        elif event.kind in ("command", "module"):
+            self._general += [event] if changes_settings(event) else []
+            for path in changed_paths(event, self._hosts[event.host].files):
+                self._by_file.setdefault((event.host, path), []).append(replace(event, path=path))
+        elif event.kind in ("packaged", "undefined", "guessed", "failed", "stopped"):
+            if event.path.startswith("/"):
+                self._by_file.setdefault((event.host, event.path), []).append(event)
+            elif not event.path or self._is_own_unit(event):
+                self._general.append(event)
+
+    def _is_own_unit(self, event: Event) -> bool:
+        files = self._hosts[event.host].matching(f"*/systemd/system/{event.path}.service")
+        return bool(program_of(event.path) or files or UNKNOWN in event.path)
+
+    def _find_read_files(self) -> set[tuple[str, str]]:
+        """Return the files that a service reads, or would read if a task had written them."""
+        stack = copy.deepcopy(self._stack)
+        hosts = dict(zip(self._hosts, stack.hosts, strict=True))
+        read = set()
+        for (name, path), doubts in self._by_file.items():
+            if doubts and path not in hosts[name].files and may_be_configuration(path):
+                hosts[name].files[path] = HostFile(b"", path)
+                if kind_by_name(path) and not path.startswith(("/tmp/", "/var/tmp/")):
+                    read.add((name, path))
+            read.update([(name, path)] if UNKNOWN in path else [])
+        mark_unread_files(stack)
+        for name, host in hosts.items():
+            read.update((name, path) for path, file in host.files.items() if file.is_read)
+        return {(name, path) for name, path in read if not _OF_ACCOUNTS.fullmatch(path)}
+
+    def _relevant(self) -> Iterator[Event]:
+        yield from self._general
+        for file, doubts in self._by_file.items():
+            yield from doubts if file in self._read else ()
+
+    def require_values(self) -> None:
+        """Raise ConfigError if a file lacks a value or could not be rendered, because no lab could run it."""
+        needed = {}
+        for event in self._relevant():
+            undefined = _UNDEFINED.search(event.text) if event.kind in ("failed", "stopped") else None
+            if event.kind == "undefined" or undefined:
+                needed[(undefined[1] if undefined else event.text).removeprefix(UNKNOWN)] = (
+                    event.path or event.task
+                )
+        outputs = {}
+        for name, path in sorted(self._read):
+            for variable in _MARKER.findall(f"{path}\n{code_of(self._hosts[name].text(path))}"):
+                if variable.upper().startswith(UNKNOWN) or variable in needed:
+                    continue
+                guesses = [
+                    doubt.text for doubt in self._by_file.get((name, path), ()) if doubt.kind == "guessed"
+                ]
+                outputs[next((guess for guess in guesses if guess.isidentifier()), variable), variable] = path
+        if needed or outputs:
+            raise self._question(needed, outputs)
+        for event in self._relevant():
+            if event.kind == "failed" and event.names == ("template",) and event.path:
+                raise ConfigError(
+                    f"Ansible cannot render {event.path} for {event.host}: {first_error(event.text)}",
+                    file=event.task,
+                    hint=f"pass the values that it lacks with -e NAME=VALUE; {COLLECT_HINT}",
+                )
+
+    def _question(self, needed: dict[str, str], outputs: dict[tuple[str, str], str]) -> ConfigError:
+        """Ask for undefined variables, and for the results of tasks, given with the variables that carry them."""
+        places = needed | {name: path for (name, _), path in outputs.items()}
+        options = [f"-e {name}=VALUE" for name in needed]
+        for name, registered in outputs:
+            options.append(
+                f"""-e '{{"{name}": {{"stdout": "VALUE"}}}}'""" if name == registered else f"-e {name}=VALUE"
+            )
+        return ConfigError(
+            f"Ansible has no value for {joined([f'{name} (in {place})' for name, place in places.items()])}",
+            file=self._stack.origin,
+            hint=f"add {' '.join(dict.fromkeys(options))}; a VALUE may be a template, such as '{{{{ ansible_host }}}}'"
+            f"\n{COLLECT_HINT}",
+        )
+
+    def differences(self) -> list[LabDifference]:
+        """Return the decisive differences, one for each task and file, or for each packaged file."""
+        differences: dict[tuple[str, ...], LabDifference] = {}
+        for event in self._relevant():
+            if description := _describe(event):
+                file, _, line = event.task.rpartition(":")
+                difference = LabDifference(
+                    file=file or self._stack.origin,
+                    line=int(line) if line.isdecimal() else None,
+                    yours=description[0],
+                    lab=description[1],
+                )
+                differences.setdefault((event.task, *description), difference)
+        return list(differences.values())
+
+
+def _matters_from_outside(event: Event) -> bool:
+    """Return whether a task for a host that the lab leaves out could change the cluster, or make the host join it."""
+    if event.kind in ("command", "module"):
+        return changes_settings(event)
+    is_lost = event.kind in ("guessed", "failed")
+    return is_lost and (not event.path or bool(kind_by_name(event.path) or program_of(event.path)))
+
+
+def _describe(event: Event) -> tuple[str, str] | None:
+    """Return what the playbook does and what the lab does instead, or None if they are the same."""
+    subject = event.path or "what this task does"
+    match event.kind:
+        case "command" | "module" if changes_settings(event):
+            return "this task changes the settings of the running cluster", "the lab does not run it"
+        case "command" | "module":
+            return f"this task may change {event.path}", "the lab does not run it"
+        case "guessed":
+            return (
+                f"{subject} depends on {event.text}, which Outlast cannot compute",
+                "the lab guesses; -e can state it",
+            )
+        case "failed":
+            return (
+                f"Ansible cannot compute {subject} ({first_error(event.text)})",
+                "the lab leaves the task out",
+            )
+        case "stopped":
+            return f"the playbook stops here ({first_error(event.text)})", "the lab goes on"
+        case "packaged" if not _STARTS_EMPTY.fullmatch(event.path) and (
+            kind_by_name(event.path) or not event.text
+        ):
+            name = posixpath.basename(event.path)
+            return f"a task changes the {name} of a package", "the lab starts from a stand-in for that file"
+    return None

@@ -1,0 +1,72 @@
+"""Process 1 of the seal: runs ``ansible-playbook``, and prints the journal and the hosts' files as JSON."""
+
+from __future__ import annotations
+
+import base64
+import json
+import os
+import sys
+from pathlib import Path
+from typing import Final
+
+from .journal import WORK, request
+
+_FILE_BYTES_MAX: Final = 8 << 20
+_LOG_CHARS_MAX: Final = 4000
+_FIRST_PLAY: Final = "- {hosts: all, tasks: [{outlast_facts: {}, tags: [always]}]}\n"
+
+
+def run_playbook() -> None:
+    """Run Ansible's own command in this process, with Outlast's plugins. Raises SystemExit."""
+    from ansible.cli.playbook import main
+    from ansible.plugins.loader import action_loader, callback_loader
+
+    from .tasks import ACTION, install_hooks
+
+    for loader, name, code in (
+        (action_loader, ACTION, "from guest.actions import ActionModule"),
+        (callback_loader, "outlast", "from guest.callback import CallbackModule"),
+    ):
+        directory = WORK / loader.subdir
+        directory.mkdir()
+        (directory / f"{name}.py").write_text(code)
+        loader.add_directory(str(directory))
+    install_hooks()
+    *options, playbook = request()["arguments"]
+    first = Path(playbook).with_name(".outlast-facts.yml")  # beside the playbook, to get the same group_vars
+    first.write_text(_FIRST_PLAY)
+    os.chdir(request()["directory"])
+    main(["ansible-playbook", *options, str(first), playbook])
+
+
+def read_files(root: Path) -> dict[str, str]:
+    """Return a host's files in base64, by path. A link becomes a copy."""
+    files = {}
+    for directory, _, names in os.walk(root, followlinks=True):
+        for file in (Path(directory, name) for name in names):
+            if file.is_file() and file.stat().st_size <= _FILE_BYTES_MAX:
+                files[f"/{file.relative_to(root)}"] = base64.b64encode(file.read_bytes()).decode()
+    return files
+
+
+def main() -> None:
+    log, journal = WORK / "log", WORK / "journal"
+    journal.touch()
+    Path.home().mkdir(parents=True, exist_ok=True)
+    if (child := os.fork()) == 0:
+        output = os.open(log, os.O_WRONLY | os.O_CREAT)
+        os.dup2(output, 1)
+        os.dup2(output, 2)
+        run_playbook()
+        sys.exit()
+    result = {
+        "status": os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]),
+        "log": log.read_text(errors="replace")[-_LOG_CHARS_MAX:],
+        "events": [json.loads(line) for line in journal.read_text().splitlines()],
+        "files": {root.name: read_files(root) for root in WORK.glob("hosts/*")},
+    }
+    print(json.dumps(result))
+
+
+if __name__ == "__main__":
+    main()

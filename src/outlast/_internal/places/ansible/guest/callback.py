@@ -1,0 +1,153 @@
+"""Watches the tasks that never reach the action plugin: Ansible's own, the skipped ones and the failed ones."""
+
+from __future__ import annotations
+
+import functools
+import random
+import re
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any, Final
+
+from ansible.errors import AnsibleError
+from ansible.plugins.callback import CallbackBase
+from ansible.template import Templar
+
+from .actions import COMMANDS, SERVICES, WRITERS, command_in, path_in_stated, target_of, undefined_in
+from .files import full_path
+from .journal import Event, record
+from .tasks import CHANGE_VARIABLES, INCLUDES, stated_task
+from .unknowns import STATED_NAMES, conditions_of, expressions_in, find_unknown, mark, want_secret
+
+_MAY_MATTER: Final = re.compile(
+    rf"\b({'|'.join((*WRITERS, *SERVICES, *COMMANDS))}|set_fact|(include|import)\w*):"
+)
+
+
+def _recording_errors(method: Callable[..., None]) -> Callable[..., None]:
+    """Ansible only warns of a callback's error. What the callback has then missed must prevent a pass."""
+
+    @functools.wraps(method)
+    def guarded(*arguments: object, **options: object) -> None:
+        try:
+            method(*arguments, **options)
+        except Exception as error:  # noqa: BLE001
+            record(Event("failed", text=f"Outlast cannot follow this version of Ansible: {error!r}"))
+
+    return guarded
+
+
+class CallbackModule(CallbackBase):  # type: ignore[misc]
+    """Records each decision of the playbook that rested on an unknown value, or that could not be made."""
+
+    CALLBACK_VERSION = 2.0
+    CALLBACK_TYPE = "stdout"
+    CALLBACK_NAME = "outlast"
+
+    @_recording_errors
+    def v2_playbook_on_play_start(self, play: Any) -> None:
+        self._play = play
+        STATED_NAMES.update(play.get_variable_manager().extra_vars)
+
+    @_recording_errors
+    def v2_playbook_on_task_start(self, task: Any, is_conditional: bool) -> None:
+        ends_early = stated_task(task).module == "meta" and str(task.args.get("_raw_params")).startswith(
+            "end_"
+        )
+        if ends_early and (unknown := find_unknown(conditions_of(task), self._variables(None, task))):
+            record(Event("guessed", task=task.get_path(), text=unknown))
+
+    @_recording_errors
+    def v2_runner_on_start(self, host: Any, task: Any) -> None:
+        """Seed the random values of the task that is about to fork, so that the same input gives the same files."""
+        random._urandom = random.Random(f"{host.name} {task.get_path()}").randbytes  # type: ignore[attr-defined]
+        stated = stated_task(task)
+        if stated.module == "set_fact":
+            self._follow_facts(host, task)
+        elif stated.module in (*CHANGE_VARIABLES, *INCLUDES):
+            expressions = [*expressions_in(stated.arguments), *conditions_of(task)]
+            if stated.module in INCLUDES:  # the included tasks answer for its conditions
+                expressions = list(expressions_in(stated.arguments))
+            if unknown := find_unknown(expressions, self._variables(host, task)):
+                record(Event("guessed", host.name, task.get_path(), text=unknown))
+
+    @_recording_errors
+    def v2_runner_on_skipped(self, result: Any) -> None:
+        task, outcome = result._task, result._result
+        if outcome.get("results"):
+            return  # each item was reported
+        module = stated_task(task).module
+        if module not in (*WRITERS, *SERVICES, *COMMANDS, *INCLUDES, "sysctl") and not task.register:
+            return
+        condition = outcome.get("false_condition")
+        variables = self._variables(result._host, task)
+        unknown = find_unknown(conditions_of(task) if condition is None else [str(condition)], variables)
+        if unknown and (module not in INCLUDES or _may_matter(task)):
+            self._record_lost(result, "guessed", unknown)
+
+    @_recording_errors
+    def v2_runner_on_failed(self, result: Any, ignore_errors: bool = False) -> None:
+        task, outcome = result._task, result._result
+        if outcome.get("results"):
+            return  # each item was reported
+        message = str(outcome.get("msg"))
+        if want_secret(undefined_in(message)):
+            return
+        if stated_task(task).module == "set_fact":
+            for name in task.args:
+                if not want_secret(name):
+                    mark(result._host.name, name, "unknown")
+        elif task.ignore_errors:
+            self._record_lost(result, "failed", message)
+        else:
+            record(Event("stopped", result._host.name, task.get_path(), text=message))
+
+    v2_runner_item_on_skipped = v2_runner_on_skipped
+    v2_runner_item_on_failed = v2_runner_on_failed
+
+    def _variables(self, host: Any, task: Any) -> dict[str, Any]:
+        return dict(self._play.get_variable_manager().get_vars(play=self._play, host=host, task=task))
+
+    def _follow_facts(self, host: Any, task: Any) -> None:
+        variables = self._variables(host, task)
+        for name, value in task.args.items():
+            if find_unknown([*expressions_in(value), *conditions_of(task)], variables):
+                if not want_secret(name):
+                    mark(host.name, name, "unknown")
+            elif find_unknown([*expressions_in(value), *conditions_of(task)], variables, strictly=True):
+                mark(host.name, name, "assumed")
+
+    def _record_lost(self, result: Any, kind: Any, text: str) -> None:
+        """Record a task that may run on a real host, although it did not run here."""
+        task, outcome = result._task, result._result
+        stated, variables = stated_task(task), self._variables(result._host, task)
+        if task.register:
+            mark(result._host.name, task.register, "unknown")
+        if item := outcome.get("ansible_loop_var"):
+            variables[item] = outcome.get(item)
+
+        def template(value: object) -> Any:
+            try:
+                return Templar(self._play.get_loader(), variables).template(value)
+            except AnsibleError:
+                return ""
+
+        host = target_of(task, template(task.delegate_to or ""), variables)
+        if stated.module in COMMANDS:
+            command = command_in(template(stated.arguments) or stated.arguments)
+            record(Event("command", host, task.get_path(), text=command))
+        elif stated.module in (*WRITERS, *SERVICES, *INCLUDES, "sysctl"):
+            path = "" if stated.module in INCLUDES else str(template(path_in_stated(stated.arguments)))
+            if stated.module == "sysctl":
+                path = "/etc/sysctl.conf"
+            path = (
+                full_path(path) if path and stated.module not in SERVICES else path.removesuffix(".service")
+            )
+            record(Event(kind, host, task.get_path(), path, text, (stated.module,)))
+
+
+def _may_matter(include: Any) -> bool:
+    """Return whether the tasks of an include that was skipped could write files or start services."""
+    name = include.args.get("_raw_params") or include.args.get("file") or ""
+    file = Path(include.get_path()).parent / str(name)
+    return not file.is_file() or bool(_MAY_MATTER.search(file.read_text(errors="replace")))

@@ -1,0 +1,78 @@
+"""What Outlast asks of a sealed run of Ansible, and the record of what its tasks did."""
+
+from __future__ import annotations
+
+import functools
+import json
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import Final, Literal, TypedDict
+
+WORK: Final = Path("/outlast")
+COPIES: Final = "/project"
+"""The prefix of the path of each of the user's files inside the seal."""
+UNKNOWN: Final = "OUTLAST_UNKNOWN_"
+"""The start of the text that stands for an unknown value. The name of its variable follows."""
+VAULT: Final = "outlast_vault_"
+"""The start of the name of the only variable in the copy of an encrypted file. Its value is the file's path."""
+CONTROLLER: Final = "localhost"
+
+EventKind = Literal[
+    "host",  # path: its address; text: the same, or "" if it is made up; names: its names and addresses
+    "wrote",  # the whole file; text: its template; names: the host's files that it is a copy of
+    "edited",
+    "directory",
+    "packaged",  # an edit of a file that the playbook has not written
+    "service",  # path: the unit; text: enabled, disabled, started or stopped
+    "command",  # text: a command that was not run
+    "module",  # text: the arguments of a task that was not run; names: its module
+    "undefined",  # text: the variable
+    "guessed",  # text: the unknown value on which the task depends
+    "failed",  # text: the error; names: the module
+    "stopped",  # text: why the playbook stops
+    "secret",  # text: a variable that was made up
+    "wanted",  # text: a variable that the next run must make up
+    "vault",  # path: an encrypted file that Ansible loaded
+]
+
+
+class Request(TypedDict):
+    """The input of a run.
+
+    Attributes:
+        arguments: The arguments of ``ansible-playbook``. They may hold secrets, so no process has them in its argv.
+        secrets: A made-up value for each variable that is named like a secret.
+    """
+
+    directory: str
+    arguments: list[str]
+    secrets: dict[str, str]
+
+
+@dataclass(frozen=True)
+class Event:
+    """Something that a task did, or could not do.
+
+    Attributes:
+        task: The task's file and line.
+        path: The host's file that it concerns, or "" if that is not known.
+    """
+
+    kind: EventKind
+    host: str = ""
+    task: str = ""
+    path: str = ""
+    text: str = ""
+    names: tuple[str, ...] = ()
+
+
+@functools.cache
+def request() -> Request:
+    stated: Request = json.loads((WORK / "request.json").read_text())
+    return stated
+
+
+def record(event: Event) -> None:
+    """Append an event to the journal. It is a file, because Ansible runs each task in a new process."""
+    with (WORK / "journal").open("a") as journal:
+        journal.write(json.dumps(asdict(event)) + "\n")

@@ -1,0 +1,44 @@
+"""Stand-ins for the files that a package installs, and that a playbook only edits."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+from typing import Final
+
+DEBIAN_CLUSTER: Final = re.compile(r"/etc/postgresql/(\d+)/([^/]+)/")
+_SERVER: Final = """\
+data_directory = '/var/lib/postgresql/{version}/{name}'
+hba_file = '/etc/postgresql/{version}/{name}/pg_hba.conf'
+ident_file = '/etc/postgresql/{version}/{name}/pg_ident.conf'
+external_pid_file = '/var/run/postgresql/{version}-{name}.pid'
+unix_socket_directories = '/var/run/postgresql'
+"""
+_RULES: Final = """\
+local   all             postgres                                peer
+# TYPE  DATABASE        USER            ADDRESS                 METHOD
+local   all             all                                     peer
+# IPv4 local connections:
+host    all             all             127.0.0.1/32            scram-sha-256
+# IPv6 local connections:
+host    all             all             ::1/128                 scram-sha-256
+local   replication     all                                     peer
+host    replication     all             127.0.0.1/32            scram-sha-256
+host    replication     all             ::1/128                 scram-sha-256
+"""
+
+
+def packaged_text(path: str) -> str:
+    """Return roughly what a new host has at a path. That is "" for most files."""
+    if path == "/etc/hosts":
+        return "127.0.0.1 localhost\n"
+    if path.endswith("/pg_hba.conf"):
+        return _RULES
+    if not path.endswith("/postgresql.conf"):
+        return ""
+    # The sample holds only comments, but playbooks edit it by removing their marks.
+    samples = sorted(Path("/usr/share/postgresql").glob("*/postgresql.conf.sample"))
+    sample = samples[-1].read_text() if samples else ""
+    if cluster := DEBIAN_CLUSTER.match(path):
+        return _SERVER.format(version=cluster[1], name=cluster[2]) + sample + "include_dir = 'conf.d'\n"
+    return sample

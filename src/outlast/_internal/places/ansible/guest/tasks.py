@@ -1,0 +1,91 @@
+"""Hands each task to Outlast's action plugin while Ansible loads it. The project's files are not rewritten."""
+
+from __future__ import annotations
+
+import copy
+from dataclasses import dataclass
+from typing import Any, Final
+
+from ansible.parsing.mod_args import ModuleArgsParser
+from ansible.playbook.play import Play
+from ansible.playbook.task import Task
+
+from .journal import CONTROLLER
+
+ACTION: Final = "outlast_stand_in"
+INCLUDES: Final = ("include", "include_tasks", "include_role")
+CHANGE_VARIABLES: Final = ("include_vars", "add_host", "group_by")
+_NATIVE: Final = (*INCLUDES, *CHANGE_VARIABLES, "import_tasks", "import_role", "meta", "set_fact")
+"""The modules that stay as they are. They reach no host."""
+_KEPT_KEYWORDS: Final = (
+    *("name", "when", "loop", "loop_control", "vars", "register", "notify", "listen", "tags"),
+    *("delegate_to", "delegate_facts", "run_once", "connection", "check_mode", "module_defaults"),
+)
+
+
+@dataclass(frozen=True)
+class StatedTask:
+    """A task as the project states it.
+
+    Attributes:
+        action: The module's name, with its collection if the project gives one.
+        arguments: The module's arguments, before templating.
+        may_fail: Whether the playbook goes on if the task fails.
+    """
+
+    action: str
+    arguments: dict[str, Any]
+    may_fail: bool = False
+
+    @property
+    def module(self) -> str:
+        return self.action.rpartition(".")[2]
+
+
+_STATED: Final[list[StatedTask]] = []
+
+
+def stated_task(task: Any) -> StatedTask:
+    """Return what one of Ansible's tasks was before it was handed over."""
+    if task.action.endswith(ACTION):
+        return _STATED[int(task.args["number"])]
+    return StatedTask(task.action, task.args)
+
+
+def install_hooks() -> None:
+    """Make Ansible pass each play and task through this module before it checks them."""
+    load_task, load_play = Task.preprocess_data, Play.preprocess_data
+    Task.preprocess_data = lambda task, data: load_task(task, _hand_over(data))
+    Play.preprocess_data = lambda play, data: load_play(play, _without_interaction(data))
+
+
+def _hand_over(data: Any) -> Any:
+    keywords = {key: value for key, value in data.items() if not key.startswith("with_")}
+    action, arguments, _ = ModuleArgsParser(keywords).parse(skip_action_validation=True)
+    stated = StatedTask(str(action), arguments, bool(data.get("ignore_errors")) or "failed_when" in data)
+    if stated.module in _NATIVE and stated.module != "set_fact":
+        return data
+    changed = copy.copy(data)  # the copy keeps the file and the line
+    changed["ignore_errors"] = True  # errors are judged by the files that they affect
+    if stated.module == "set_fact":
+        return changed
+    for key in data:
+        if key not in (*_KEPT_KEYWORDS, "ignore_errors") and not key.startswith("with_"):
+            del changed[key]
+    if "local_action" in data:
+        changed["delegate_to"] = CONTROLLER
+    changed[ACTION] = {"number": len(_STATED)}
+    _STATED.append(stated)
+    return changed
+
+
+def _without_interaction(data: Any) -> Any:
+    """Return a play that gathers no facts and asks no questions. A question without a default sets no variable."""
+    changed = copy.copy(data)
+    changed["gather_facts"] = False
+    changed["strategy"] = "linear"
+    prompts = changed.pop("vars_prompt", None) or []
+    for prompt in prompts if isinstance(prompts, list) else [prompts]:
+        if "default" in prompt:
+            changed["vars"] = {**(changed.get("vars") or {}), prompt["name"]: prompt["default"]}
+    return changed

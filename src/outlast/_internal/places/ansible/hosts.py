@@ -1,0 +1,168 @@
+"""Builds the hosts of a cluster from a run of a playbook."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from ipaddress import IPv4Interface
+from typing import Final
+
+from outlast._internal.deployment.commands import code_of
+from outlast._internal.deployment.formats.units import STOPPED
+from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
+from outlast._internal.deployment.red_hat import red_hat_hosts
+from outlast._internal.deployment.services import (
+    SERVER_OWNERS,
+    canonical_program,
+    configured_services,
+    list_units,
+    running,
+    start_by_hand,
+    with_units,
+)
+from outlast._internal.places.ansible.commands import service_changes
+from outlast._internal.places.ansible.guest.facts import is_address
+from outlast._internal.places.ansible.guest.journal import Event
+from outlast._internal.places.ansible.guest.packaged import DEBIAN_CLUSTER, packaged_text
+from outlast._internal.places.ansible.sealed_run import PlaybookRun
+
+_PRESET: Final = "/etc/systemd/system-preset/50-ansible.preset"
+_NAME: Final = re.compile(r"(?!localhost$)[A-Za-z][A-Za-z0-9_.-]*")
+_DEVICE: Final = re.compile(r"""(?m)(?:^\s*interface:?|\bdev)[ \t]+["']?([A-Za-z0-9][A-Za-z0-9_.-]{0,14})""")
+_TEMPORARY: Final = ("/tmp/", "/var/tmp/")
+_FOUNDS_CLUSTER: Final = re.compile(r"\b(primary|master) +register\b")
+
+
+class RenderedHosts:
+    """The hosts that a playbook has configured.
+
+    Attributes:
+        stack: Those that run a part of a cluster, or that such a host names.
+        by_inventory_name: The same hosts, by their names in the inventory.
+    """
+
+    def __init__(self, run: PlaybookRun, playbook: str, inventory: str) -> None:
+        self._run, self._inventory = run, inventory
+        self.stack = Stack(playbook, is_by_host=True)
+        described = {event.host: event for event in run.of_kind("host")}
+        founders = {event.host for event in run.of_kind("command") if _FOUNDS_CLUSTER.search(event.text)}
+        ordered = sorted(
+            described, key=lambda name: name not in founders
+        )  # the first host starts as the primary
+        self.by_inventory_name = {name: self._host(described[name]) for name in ordered}
+        self.stack.hosts = list(self.by_inventory_name.values())
+        self._set_services()
+        self._leave_out_bystanders()
+        text = _text_of(self.stack.hosts)
+        for name, host in self.by_inventory_name.items():
+            self._name(host, described[name], text)
+        self._complete_servers()
+        self._choose_devices()
+
+    def _host(self, described: Event) -> StackHost:
+        name = re.sub(r"[^A-Za-z0-9_.-]|^[_.-]", "x", described.names[0])
+        host = StackHost(name, [IPv4Interface(f"{described.path}/24")])
+        for path, content in self._run.files.get(described.host, {}).items():
+            if not path.startswith(_TEMPORARY):
+                host.files[path] = HostFile(content, f"{name}{path}", content.startswith(b"#!"))
+        made = [event.path for event in self._run.of_kind("directory") if event.host == described.host]
+        host.empty_directories = [path for path in dict.fromkeys(made) if not path.startswith(_TEMPORARY)]
+        return host
+
+    def _set_services(self) -> None:
+        red_hat = red_hat_hosts(self.stack.hosts)
+        for name, host in self.by_inventory_name.items():
+            at_boot, is_running = _service_states(event for event in self._run.events if event.host == name)
+            for unit in [unit for unit in is_running if is_running[unit] and unit not in at_boot]:
+                is_packaged = program_of(unit) and not host.matching(f"*/systemd/system/{unit}.service")
+                if is_packaged and host.name not in red_hat:
+                    at_boot[unit] = True
+                    lab = "the lab does, as Debian's package would"
+                    self.stack.differ(self.stack.origin, f"no task enables {unit}", lab, decisive=False)
+            lines = [
+                f"{'enable' if is_on else 'disable'} {unit}.service\n" for unit, is_on in at_boot.items()
+            ]
+            host.supply(_PRESET, "".join(lines))
+            start_by_hand(host, *(unit for unit in is_running if is_running[unit] and not at_boot.get(unit)))
+            list_units(
+                host, STOPPED, *(unit for unit in at_boot if at_boot[unit] and is_running.get(unit) is False)
+            )
+
+    def _leave_out_bystanders(self) -> None:
+        """Keep the hosts that run a known program, and those that their files name, such as a backup server."""
+        serving = {
+            host.name
+            for host in with_units(self.stack).hosts
+            if any(service.program for service in configured_services(host))
+            or host.matching("/etc/postgresql/*")
+        }
+        text = _text_of((host for host in self.stack.hosts if host.name in serving), without="/etc/hosts")
+        for name, host in list(self.by_inventory_name.items()):
+            if (
+                host.name not in serving
+                and not _mentions(text, host.name)
+                and not _mentions(text, host.address)
+            ):
+                del self.by_inventory_name[name]
+                yours = f"{host.name} starts no program of a cluster"
+                self.stack.differ(self._inventory, yours, "the lab leaves it out", decisive=False)
+        self.stack.hosts = list(self.by_inventory_name.values())
+
+    def _name(self, host: StackHost, described: Event, text: str) -> None:
+        """Give a host its names, and those of its other addresses that the files use."""
+        for name in filter(_NAME.fullmatch, (host.name, host.name.partition(".")[0], *described.names)):
+            self.stack.names.setdefault(name, host.address)
+        self.stack.names[host.name] = host.address
+        for address in dict.fromkeys(filter(is_address, described.names)):
+            if address != host.address and _mentions(text, address):
+                host.addresses.append(IPv4Interface(f"{address}/24"))
+                self.stack.names[f"{host.name}-{len(host.addresses)}"] = address
+        if not described.text:
+            lab = f"the lab gives it {host.address}"
+            self.stack.differ(self._inventory, f"{described.host} has no address", lab, decisive=False)
+
+    def _complete_servers(self) -> None:
+        """Add the files of Debian's package to each server that the playbook configures only in part."""
+        managed = {service.host.name for service in running(with_units(self.stack), *SERVER_OWNERS)}
+        for host in (host for host in self.stack.hosts if host.name not in managed):
+            for directory in sorted({match[0] for match in map(DEBIAN_CLUSTER.match, host.files) if match}):
+                for path in (f"{directory}{name}.conf" for name in ("postgresql", "pg_hba", "pg_ident")):
+                    if path not in host.files:
+                        host.files[path] = HostFile(packaged_text(path).encode(), f"{host.name}{path}")
+                        lab = "the lab supplies one like Debian's"
+                        self.stack.differ(self.stack.origin, f"no task writes {path}", lab, decisive=False)
+
+    def _choose_devices(self) -> None:
+        for service in running(with_units(self.stack), "keepalived", "vip-manager", "pgpool"):
+            host = next(host for host in self.stack.hosts if host.name == service.host.name)
+            devices = list(dict.fromkeys(_DEVICE.findall(code_of(host.text(service.config)))))
+            host.device = devices[0] if devices else host.device
+            if devices[1:]:
+                yours = f"{service.config} names several interfaces"
+                self.stack.differ(self.stack.origin, yours, f"the host has only {devices[0]}")
+
+
+def _service_states(events: Iterable[Event]) -> tuple[dict[str, bool], dict[str, bool]]:
+    """Return whether each unit starts at boot, and whether it runs, as far as the tasks say."""
+    at_boot: dict[str, bool] = {}
+    is_running: dict[str, bool] = {}
+    for event in events:
+        changes = [(event.path, event.text)] if event.kind == "service" else []
+        for unit, state in service_changes(event.text) if event.kind == "command" else changes:
+            if state in ("started", "stopped"):
+                is_running[unit] = state == "started"
+            else:
+                at_boot[unit] = state == "enabled"
+    return at_boot, is_running
+
+
+def program_of(unit: str) -> str:
+    return canonical_program(re.sub(r"[-@]\d.*|@.*", "", unit))
+
+
+def _text_of(hosts: Iterable[StackHost], without: str = "") -> str:
+    return "\n".join(file.text for host in hosts for path, file in host.files.items() if path != without)
+
+
+def _mentions(text: str, word: str) -> bool:
+    return bool(re.search(rf"(?<![\w.-]){re.escape(word)}(?![\w-])", text))

@@ -1,0 +1,31 @@
+"""Shortens Ansible's errors for a report, without the lines of the user's files that they quote."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from outlast._internal.base.secrets import hide
+from outlast._internal.places.ansible.guest.journal import UNKNOWN
+
+_CHARS_MAX: Final = 300
+_ERROR: Final = re.compile(r"(?m)^(?:\[ERROR\]:|ERROR!) (.*)")
+_PLACE: Final = re.compile(r"(?m)^Origin: (\S+)|The error appears to be in '(.+?)': line (\d+)")
+
+
+def first_error(text: str) -> str:
+    """Return the first line of an error, or of the first error in Ansible's output."""
+    error = _ERROR.search(text)
+    line = error[1] if error else text.strip().partition("\n")[0]
+    line = re.sub(r"^(Task failed: |AnsibleUndefinedVariable: )+|\. String: .*", "", line).replace(
+        UNKNOWN, ""
+    )
+    return hide(line)[:_CHARS_MAX].rstrip(". ")
+
+
+def place_of_error(log: str) -> str:
+    """Return the file and the line that the first error in Ansible's output names, or ""."""
+    place = _PLACE.search(log)
+    if place is None:
+        return ""
+    return place[1] or f"{place[2]}:{place[3]}"
