@@ -186,6 +186,11 @@ INFO loaded "app" "§"
 INFO loaded db1:5432:*:app:§
 2026-01-12 10:00:00,123 INFO:   password: one two §
 db1  | password = two §
+# Comments in a stored file
+; password §
+; reporting login: rep / password §
+pool_size = 5 ; the old password was §
+port = 5432  # password §
 # Patroni
 INFO: Changed app.jwt_secret from 'old§' to '§'
 # Several words without quotes
@@ -272,6 +277,10 @@ cat /etc/passwd | grep postgres
 echo $PGPASSWORD | md5sum
 Checking password...... ok
 wrong password... retrying
+; password authentication uses scram-sha-256
+# the password is in /etc/pgbouncer/userlist.txt
+#password_encryption = scram-sha-256	# scram-sha-256 or md5
+#7 0.412 importing key ACCC4CF8
 password........................<masked>
 Permission denied (publickey,password,keyboard-interactive).
 host  all  all  10.0.0.0/8  password  clientcert=verify-ca

@@ -131,8 +131,9 @@ def _searches(source: SourceText) -> Iterator[Callable[[SourceText], Iterator[Se
     yield settings.in_settings
     yield formats.in_logged_files if source.is_message else formats.as_whole_file
     yield from (shapes.well_known_tokens, shapes.in_urls)
+    yield shapes.in_comments
     if not source.is_message:
-        yield from (shapes.in_comments, shapes.random_strings)
+        yield shapes.random_strings
 
 
 def _named(name: str, value: str) -> list[SecretPlace]:

@@ -43,6 +43,8 @@ _MENTION: Final = re.compile(
     r"(?i)\b(?:pass(?:word|wd|phrase)?|pwd?|secret|token|login|cred(?:ential)?s|key)\b"
 )
 _STATED: Final = re.compile(r"""(?:^|[:=]|(?<=\s)(?:is|was|to|be|now|/|->))\s*+["'`(]?(?=([^\s"'`]++))""")
+_COMMENT_IN_MESSAGE: Final = re.compile(r"^\s*[#;](?!\d)|\s[#;]+\s")
+"""Matches the start of a comment in a text of unknown format, such as a stored file. "#3" is a number."""
 _STATEMENT_CHARS: Final = 120
 _LONG_WORD: Final = re.compile(r"(?<![\w+/.$%\\-])[\w+/-]{16,}+={,2}+(?![\w(]|\.\w)")
 _PUBLIC_DATA: Final = re.compile(
@@ -100,7 +102,7 @@ def in_urls(source: SourceText) -> Iterator[SecretPlace]:
 def in_comments(source: SourceText) -> Iterator[SecretPlace]:
     """Yield the passwords in sentences such as "the old password was Winter2020"."""
     for mention in _MENTION.finditer(source.text):
-        if not source.is_in_comment(mention.start()):
+        if not _is_in_comment(source, mention.start()):
             continue
         for stated in _STATED.finditer(source.after(mention.end())[:_STATEMENT_CHARS]):
             word, start = stated[1].rstrip(".,;:)"), mention.end() + stated.start(1)
@@ -108,6 +110,12 @@ def in_comments(source: SourceText) -> Iterator[SecretPlace]:
             is_syntax = re.search(r"^[-_./:]|[=<>{}\[\](]|://", word) or values.is_ordinary(word)
             if not is_syntax and (is_quoted or values.is_like_password(word)):
                 yield SecretPlace(start, start + len(word), word)
+
+
+def _is_in_comment(source: SourceText, position: int) -> bool:
+    if source.is_message:
+        return bool(_COMMENT_IN_MESSAGE.search(source.before(position)))
+    return source.is_in_comment(position)
 
 
 def random_strings(source: SourceText) -> Iterator[SecretPlace]:
