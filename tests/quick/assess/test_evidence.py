@@ -4,7 +4,7 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
-from histories import s
+from histories import s, seen
 
 from outlast._internal.assess.evidence import UNDECIDED, explain
 from outlast._internal.assess.outcome import Occurrence, RunOutcome
@@ -12,9 +12,15 @@ from outlast._internal.assess.reading import logs
 from outlast._internal.assess.reading.tour import add_failed_duties
 from outlast._internal.drill.run import blame
 from outlast._internal.lab.interfaces.hops import StuckHop
-from outlast._internal.results.checkers.causes.novelty import rank_lines, summarise_logs
+from outlast._internal.results.checkers.causes.novelty import (
+    drop_bystanders,
+    rank_lines,
+    select_period,
+    severity_of,
+    summarise_logs,
+)
 from outlast._internal.results.history.coverage import HostDuty
-from outlast._internal.results.history.diagnosis import ScriptLine
+from outlast._internal.results.history.diagnosis import ScriptLine, Severity
 from outlast._internal.results.history.history import LogExcerpt
 
 HOSTS = ("ant", "bee")
@@ -133,3 +139,81 @@ def test_a_script_leads_the_cause_and_replaces_advice_about_the_stuck_program(st
         Occurrence("", "Known.", advice="Usual.", stuck_host=stuck_host, script_lines=(script,)), []
     )
     assert (explained.cause, explained.advice) == ("It failed. Known.", advice)
+
+
+@pytest.mark.parametrize(
+    ("text", "is_error"),
+    [
+        ("notify <img src=x onerror=alert(1)>", False),
+        ("+ echo 'promotion failed'", False),
+        ("++ grep -c ERROR /var/log/postgresql.log", False),
+        ("running notify --on-error skip, which writes to error.log", False),
+        ("psycopg2.OperationalError: SSL is off", True),
+        ("level=error msg=stopping", True),
+        ("[ALERT] (7) : config : parsing stopped", True),
+    ],
+)
+def test_a_line_that_only_contains_the_word_is_not_an_error(text, is_error):
+    assert (severity_of(text) is Severity.ERROR) == is_error
+
+
+@pytest.mark.parametrize(
+    ("host", "log", "from_s", "lasted_s", "is_error"),
+    [
+        ("bee", "postgresql", 20, 60, True),
+        ("bee", "postgresql", 20, 2, False),
+        ("bee", "postgresql", 11, 20, False),
+        ("ant", "postgresql", 20, 60, False),
+        ("ant", "repmgrd", 20, 0, True),
+    ],
+)
+def test_a_refused_write_is_an_error_if_the_primary_repeats_it_or_a_script_gets_it(
+    host, log, from_s, lasted_s, is_error
+):
+    roles = [seen(0, "ant", "standby", 1), seen(0, "bee", "standby", 1), seen(30, "bee", "primary", 2)]
+    line = logged(from_s, "ERROR:  cannot execute INSERT in a read-only transaction", host, log, lasted_s)
+    (quoted,) = summarise_logs([line], HOSTS, s(0), s(FAULT_S), roles=roles).lines
+    assert (quoted.severity is Severity.ERROR) == is_error
+
+
+@pytest.mark.parametrize(("complains_at_s", "quoted_s"), [(90, [-200, -199]), (20, [20])])
+def test_a_stuck_program_without_a_new_complaint_is_quoted_from_before_the_fault(
+    monkeypatch, complains_at_s, quoted_s
+):
+    lines = [
+        logged(-201, "[WARNING] 'stats' statement ignored", log="haproxy"),
+        logged(-200, "[WARNING] Server is DOWN: General socket error", log="haproxy"),
+        logged(-199, "[ALERT] proxy has no server available!", log="haproxy"),
+        logged(15, "WARNING: Request failed to bee", log="patroni"),
+        logged(complains_at_s, "[WARNING] Proxy stopped", log="haproxy"),
+    ]
+
+    def folded_lines(_cluster, _host, start_ns, end_ns, break_ns=0):
+        return [line for line in lines if start_ns <= line.at_ns <= end_ns]
+
+    monkeypatch.setattr(blame, "folded_lines", folded_lines)
+    monkeypatch.setattr(blame, "now_ns", lambda: s(100))
+    monkeypatch.setattr(blame, "log_files", lambda *_: {})
+    monkeypatch.setattr(blame, "known_secrets", lambda _: [])
+    cluster = SimpleNamespace(spec=SimpleNamespace(members=lambda: [SimpleNamespace(name="ant")]))
+    hop = blame.hop_line(StuckHop("ant", "haproxy", "It failed."), s(60))
+    summary = blame.summarise_run(cluster, s(0), (), said=[hop])
+    evidence = drop_bystanders(
+        select_period(summary.lines, 10, 80, "ant", "haproxy"), "ant", "haproxy", "fails"
+    )
+    passing = RunOutcome(seed=1, log_templates=summary_of(*lines[:3]).templates)
+    explained = explain(Occurrence("", log_lines=tuple(evidence)), [passing])
+    assert [line.at_s for line in explained.log_lines] == quoted_s
+    assert ("before the fault" in explained.cause) == (quoted_s[0] < 0)
+
+
+@pytest.mark.parametrize(("problem", "quoted_s"), [("fails", [12, 13]), ("", [11, 12, 13])])
+def test_beside_a_stuck_hop_other_programs_are_quoted_only_for_errors(problem, quoted_s):
+    summary = summary_of(
+        logged(11, "warn: dial tcp: i/o timeout", log="etcd"),
+        logged(12, "WARNING: server conn crashed"),
+        logged(13, NO_ENTRY, "bee", "postgresql"),
+    )
+    assert (
+        sorted(line.at_s for line in drop_bystanders(summary.lines, "ant", "pgbouncer", problem)) == quoted_s
+    )

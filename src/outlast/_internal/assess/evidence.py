@@ -8,7 +8,7 @@ from typing import Final
 
 from outlast._internal.assess.outcome import Occurrence, RunOutcome
 from outlast._internal.base.wording import joined
-from outlast._internal.results.checkers.causes.novelty import is_new
+from outlast._internal.results.checkers.causes.novelty import is_new, predates_fault
 from outlast._internal.results.checkers.causes.stuck_hop import STUCK_HOP
 from outlast._internal.results.history.diagnosis import QuotedLogLine, Severity
 
@@ -36,7 +36,9 @@ def explain(occurrence: Occurrence, passing: Sequence[RunOutcome], *, is_settled
 
 
 def _admit_doubt(occurrence: Occurrence) -> str:
-    """A script can end without an error and still not do its job, so name those that had one to do."""
+    """Name the best lead. A script can end without an error and still not do its job, so name those that had one."""
+    if line := next(filter(predates_fault, occurrence.log_lines), None):
+        return f"{UNDECIDED} Check what {line.program} on {line.host} had already logged before the fault."
     if not occurrence.called_scripts:
         return UNDECIDED
     return f"{UNDECIDED} Check {joined(occurrence.called_scripts)}, which ran after the fault."

@@ -30,6 +30,7 @@ from outlast._internal.assess.unfinished import WAS_INTERRUPTED
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.base.wording import joined, sentence
 from outlast._internal.deployment.stack.patches import relative_name
+from outlast._internal.results.checkers.causes.novelty import drop_bystanders
 from outlast._internal.results.history.assessment import (
     DOWNTIME_KINDS,
     AssessedFinding,
@@ -104,6 +105,9 @@ def _confirmed(
         remedy = _remedy(lead, proposal.offered, is_harmless=is_harmless)
     no_remedy = advice.adopt(remedy.settings) if remedy else _no_remedy(lead, proposal, advice)
     sighting = _describe(lead, proposal, is_cured=bool(remedy and remedy.has_cured))
+    log_lines = drop_bystanders(
+        sighting.log_lines, sighting.stuck_host, sighting.stuck_program, sighting.stuck_problem
+    )
     return AssessedFinding(
         kind=lead.kind,
         status="confirmed",
@@ -130,7 +134,7 @@ def _confirmed(
         remedy=None if no_remedy else remedy,
         no_remedy=no_remedy,
         suspects=name_suspects(lead, proposal),
-        log_lines=sighting.log_lines[:_LOG_LINES_SHOWN],
+        log_lines=tuple(log_lines[:_LOG_LINES_SHOWN]),
         stuck_host=sighting.stuck_host,
         stuck_program=sighting.stuck_program,
         stuck_problem=sighting.stuck_problem,
@@ -299,7 +303,8 @@ def _tested(case: FailureCase, runs: Sequence[RunOutcome]) -> TestedFailure:
         reason = experiment.failure.unavoidable
         return replace(row, remaining_risk=reason, note=f"a remaining risk: {reason}")
     rto_s = case.objectives.rto_s
-    if not trial.is_complete and not trial.judging(FindingKind.SLOW_RECOVERY):
+    is_judged = trial.judging(FindingKind.SLOW_RECOVERY) or any(_is_surely_late(case, run) for run in runs)
+    if not trial.is_complete and not is_judged:
         return replace(row, note=f"downtime was not checked: {runs[-1].gap}")
     if (experiment.program or case.is_accepted_by_name) and not trial.is_complete and not row.fails_with:
         return replace(row, note=f"no verdict: {runs[-1].gap}")
@@ -331,6 +336,15 @@ def _guesses(case: FailureCase, runs: Sequence[RunOutcome]) -> tuple[str, ...]:
     seen = [difference for run in runs for difference in run.differences if difference.is_guess]
     texts = (f"{difference.yours}, so the lab supplied it" for difference in seen)
     return tuple(dict.fromkeys((*case.experiment.failure.guesses, *texts)))
+
+
+def _is_surely_late(case: FailureCase, run: RunOutcome) -> bool:
+    """Return whether a run's confirmed outage never ended or exceeded the RTO, whatever else the run left open."""
+    if run.outage_s is None or DOWNTIME_KINDS.isdisjoint(run.found):
+        return False
+    rto_s = case.objectives.rto_s
+    is_too_long = case.experiment.drill.unaided and rto_s is not None and run.outage_s > rto_s
+    return is_too_long or not run.outage_ended
 
 
 def _was_cut_short(case: FailureCase, run: RunOutcome) -> bool:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
 from outlast._internal.assess import result, suspects
@@ -20,7 +20,7 @@ from outlast._internal.assess.place import (
     PlaceUnusableError,
 )
 from outlast._internal.assess.plan import RunnablePlan
-from outlast._internal.assess.record import FinishedRun
+from outlast._internal.assess.record import FinishedRun, digest_settings
 from outlast._internal.assess.schedule import list_wanted_runs
 from outlast._internal.assess.settling import settled_review
 from outlast._internal.assess.trials import Settings, Trial, TrialIndex
@@ -32,7 +32,9 @@ from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.base.wording import joined
 from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.results.checkers.overload import NOT_BY_OVERLOAD
 from outlast._internal.results.history.assessment import (
+    AssessedFinding,
     Assessment,
     InconclusiveRun,
     TriedRemedy,
@@ -184,7 +186,9 @@ class AssessmentState:
             place=plan.place.title,
             stopped=".\n".join(filter(None, [self.stop.message, self.stop.hint])) if self.stop else "",
             program=request.program.command if request.program else "",
-            inconclusive_runs=tuple(_list_inconclusive(self._records)),
+            inconclusive_runs=tuple(
+                _list_inconclusive(self._records, _list_offered_fixes(proposal, findings, recommendation))
+            ),
             failure_verdicts=self._judge_failures(ended),
         )
         return plan.place.completed(assessment)
@@ -228,13 +232,27 @@ class AssessmentState:
         return replace(remedy, verified=False, result=f"{left}. {error.correction}")
 
 
-def _list_inconclusive(records: Iterable[FinishedRun]) -> Iterator[InconclusiveRun]:
+def _list_offered_fixes(
+    proposal: FixProposal, findings: Iterable[AssessedFinding], recommendation: TriedRemedy | None
+) -> set[str]:
+    """Return the digests of the changes that the report offers."""
+    changes = [finding.remedy.settings for finding in findings if finding.remedy]
+    if recommendation:
+        changes.append(proposal.rounds[-1].remedy.settings)
+    return set(map(digest_settings, changes))
+
+
+def _list_inconclusive(records: Iterable[FinishedRun], fixes: Collection[str]) -> Iterator[InconclusiveRun]:
+    """Yield the runs that left something open, with the user's own configuration or with one of the ``fixes``."""
     for record in records:
-        run = record.outcome
-        if run.gap and not run.is_inapplicable:
-            reason = run.gap.partition("\n")[0]
-            seen = tuple(summary for summary in run.seen if summary != reason)
-            yield InconclusiveRun(record.trial.failure, bool(record.trial.fix), reason, seen, run.store)
+        run, fix = record.outcome, record.trial.fix
+        if not run.gap or run.is_inapplicable or (fix and fix not in fixes):
+            continue
+        reason = run.gap.partition("\n")[0].partition(NOT_BY_OVERLOAD)[0]
+        seen = tuple(summary for summary in run.seen if summary != reason)
+        if run.found:
+            reason = f"what it found stands, but {reason}"
+        yield InconclusiveRun(record.trial.failure, bool(fix), reason, seen, run.store)
 
 
 def _before_simulation(plan: RunnablePlan) -> list[UntestedItem]:

@@ -87,3 +87,19 @@ def test_no_node_is_to_be_rebuilt_while_the_primary_is_read_only():
 def test_a_hop_from_another_outage_explains_nothing():
     cause = cause_of(hop_line(StuckHop("n2", "pgbouncer", "Seen.", "misrouted"), s(5)))
     assert (cause.rule, cause.step) == (None, "routing")
+
+
+def test_a_pooler_with_read_only_sessions_is_not_cured_by_a_setting_of_the_server():
+    cause = cause_of(hop_line(StuckHop("n2", "pgbouncer", "Seen.", "read-only"), s(38)))
+    assert "sessions of pgbouncer on n2" in cause.remedy
+
+
+@pytest.mark.parametrize(("refusing", "is_misrouted"), [("n3", True), ("n2", False)])
+def test_a_route_leads_to_a_standby_only_if_the_primary_is_not_what_refuses(refusing, is_misrouted):
+    refusal = "cannot execute INSERT in a read-only transaction"
+    cause = cause_of(
+        LogExcerpt(s(21), "n2", "keepalived", "Entering MASTER STATE"),
+        LogExcerpt(s(25), "", "client", f"25006: {refusal}", 99, s(40)),
+        LogExcerpt(s(25), refusing, "postgresql", f"[7] ERROR:  {refusal}", 99, s(40)),
+    )
+    assert (cause.rule == "virtual-ip-wrong-route") == is_misrouted

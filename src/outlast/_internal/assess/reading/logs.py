@@ -12,7 +12,7 @@ from outlast._internal.assess.reading.shown_run import ShownRun
 from outlast._internal.assess.reading.tour import classify_duty
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.deployment.services import canonical_program
-from outlast._internal.results.checkers.causes.novelty import limit_each_log, rank_lines
+from outlast._internal.results.checkers.causes.novelty import limit_each_log, rank_lines, select_period
 from outlast._internal.results.checkers.causes.search import LEAD_NS
 from outlast._internal.results.history.assessment import FindingKind
 from outlast._internal.results.history.diagnosis import QuotedLogLine, Severity
@@ -34,7 +34,7 @@ def add_log_evidence(outcome: RunOutcome, run: ShownRun) -> RunOutcome:
         return replace(outcome, log_templates=summary.templates)
     found = {}
     for kind, occurrence in outcome.found.items():
-        lines = _lines_of(kind, summary, run)
+        lines = _lines_of(kind, occurrence, summary, run)
         host, program = occurrence.stuck_host, occurrence.stuck_program
         if not program:
             program = _choose_program(_suspect_programs(kind, occurrence, outcome), host, lines, summary)
@@ -51,13 +51,15 @@ def _read_summary(run: ShownRun) -> LogSummary:
     return stored_summary(load_notes(Path(run.store))) or LogSummary()
 
 
-def _lines_of(kind: FindingKind, summary: LogSummary, run: ShownRun) -> list[QuotedLogLine]:
+def _lines_of(
+    kind: FindingKind, occurrence: Occurrence, summary: LogSummary, run: ShownRun
+) -> list[QuotedLogLine]:
     """Return the lines that may explain a finding. For an outage, they are those of its period."""
     lines = [replace(line, program=canonical_program(line.program) or line.program) for line in summary.lines]
     if kind is FindingKind.SLOW_RECOVERY and run.outages:
         from_s = min(outage.from_s or 0.0 for outage in run.outages) - LEAD_NS / NS_PER_S
         until_s = max(outage.until_s for outage in run.outages)
-        return [line for line in lines if line.until_s >= from_s and line.at_s <= until_s]
+        return select_period(lines, from_s, until_s, occurrence.stuck_host, occurrence.stuck_program)
     return lines
 
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 
 from outlast._internal.assess.experiment import Experiment
 from outlast._internal.assess.outcome import RunOutcome
+from outlast._internal.assess.reading.checks import is_void
 from outlast._internal.assess.reading.cluster import read_cluster_run
 from outlast._internal.assess.reading.logs import add_log_evidence
 from outlast._internal.assess.reading.program import read_program_run
@@ -17,6 +18,7 @@ from outlast._internal.base.documents import value_of
 from outlast._internal.experiments.campaigns.outcome import REFUSED, RunEnd
 from outlast._internal.results.checkers.base import Verdict
 from outlast._internal.results.checkers.lab_differences import DIFFERENCES_CHECK
+from outlast._internal.results.checkers.overload import NOT_BY_OVERLOAD
 from outlast._internal.results.history.assessment import FindingKind
 
 
@@ -45,14 +47,20 @@ def read_outcome(
         outcome = add_duties(read_cluster_run(run, experiment, seed, suspected), run, experiment)
         outcome = add_log_evidence(outcome, run)
         outcome = add_script_lines(outcome, run)
-    return replace(outcome, store=run.store or "", on_reused_lab=end.on_reused_lab, seen=_list_problems(run))
+    return replace(
+        outcome, store=run.store or "", on_reused_lab=end.on_reused_lab, seen=_list_problems(run, outcome)
+    )
 
 
-def _list_problems(run: ShownRun) -> tuple[str, ...]:
+def _list_problems(run: ShownRun, outcome: RunOutcome) -> tuple[str, ...]:
+    """Return the summaries of the checks that did not pass, except for those that the findings already report."""
+    reported = [Verdict.PASS]
+    if outcome.found and not outcome.has_other_failure and not is_void(FindingKind.SLOW_RECOVERY, run):
+        reported.append(Verdict.FAIL)
     summaries = []
     for check in run.checks:
-        if check.verdict is not Verdict.PASS and check.name != DIFFERENCES_CHECK:
-            summaries.append(check.summary.partition("\n")[0])
+        if check.verdict not in reported and check.name != DIFFERENCES_CHECK:
+            summaries.append(check.summary.partition("\n")[0].partition(NOT_BY_OVERLOAD)[0])
     return tuple(dict.fromkeys(summaries))
 
 

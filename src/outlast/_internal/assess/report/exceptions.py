@@ -71,10 +71,11 @@ def intended_waits(assessment: Assessment) -> list[str]:
     for finding in filter(fails, assessment.findings):
         titles = waiting if is_intended_wait(finding) else others
         titles.update((finding.failure, *finding.other_failures))
+    unchecked = _left_unchecked(assessment)
     return [
         failure.name + DOWNTIME_SUFFIX
         for failure in listed_failures(assessment)
-        if failure.title in waiting - others and not failure.downtime_accepted
+        if failure.title in waiting - others and not failure.downtime_accepted and failure not in unchecked
     ]
 
 
@@ -144,11 +145,14 @@ def _entry_notes(assessment: Assessment) -> Iterator[str]:
 
 
 def _left_unchecked(assessment: Assessment) -> list[TestedFailure]:
-    """Return the steps of the tour that cannot pass even if their downtime is accepted."""
+    """Return the failure scenarios that cannot pass even if their downtime is accepted.
+
+    They include those that left the cluster without a primary, because the data cannot be read back then.
+    """
     unreached = [cell for cell in open_duties(assessment.coverage) if not cell.never_worked]
     cut_short = {cell.step for cell in unreached if not risks_only_downtime(cell.duty)}
-    steps = [failure for failure in assessment.tested if is_tour_step(failure.name) and not failure.accepted]
-    return [step for step in steps if step.meets_rpo is None or step.name in cut_short]
+    failures = [failure for failure in listed_failures(assessment) if not failure.accepted]
+    return [failure for failure in failures if failure.meets_rpo is None or failure.name in cut_short]
 
 
 def _offer_downtime(values: list[str]) -> Iterator[str]:

@@ -25,20 +25,25 @@ from outlast._internal.results.checkers.causes.novelty import (
     PAUSE_S_MAX,
     RECURRING_S,
     rank_lines,
+    severity_of,
     summarise_logs,
 )
 from outlast._internal.results.checkers.causes.search import HOP_LOG
 from outlast._internal.results.history.client_path import CLIENT_PATH
 from outlast._internal.results.history.diagnosis import QuotedLogLine, Severity
-from outlast._internal.results.history.history import FaultRecord, LogExcerpt
+from outlast._internal.results.history.history import FaultRecord, LogExcerpt, NodeObservation
 from outlast._internal.results.history.log_summary import LogSummary
 
 _LOG: Final = logging.getLogger("outlast.run.blame")
 _TIMEOUT_S: Final = 12.0
 _EXPLAINED: Final = ("commit-waits", "read-only", "misrouted")
 """The problems whose reason the probes have seen, so that a log line could only distract."""
+_MAY_PREDATE_FAULT: Final = ("fails", "address-not-held", "address-kept")
+"""The problems that a program may have had all along, and complained about only when it started."""
 _BASELINE_NS: Final = 60 * NS_PER_S
 """How far back the logs are read to learn what was normal before a fault."""
+_START_UP_NS: Final = 3600 * NS_PER_S
+"""How long before the workload a stuck program's last complaint is sought. A reused lab may have started long ago."""
 _OWN_LOGS: Final = ("fault", "entry", "commands", "firmware", "unsupported")
 """The logs of the programs that Outlast itself runs on the hosts."""
 
@@ -123,15 +128,41 @@ def telling_error(
     return _quote(host, log, redacted_log(text, known_secrets(cluster)))
 
 
-def summarise_run(cluster: Cluster, start_ns: int, faults: Sequence[FaultRecord]) -> LogSummary:
-    """Return the summary of all members' logs, for a workload that started at ``start_ns``."""
+def summarise_run(
+    cluster: Cluster,
+    start_ns: int,
+    faults: Sequence[FaultRecord],
+    roles: Sequence[NodeObservation] = (),
+    said: Sequence[LogExcerpt] = (),
+) -> LogSummary:
+    """Return the summary of all members' logs, for a workload that started at ``start_ns``.
+
+    Args:
+        roles: The samples of the nodes' roles.
+        said: The run's notable lines, which include those from ``hop_line``.
+    """
     fault_ns = min((fault.started_ns for fault in faults), default=start_ns)
     logs = {member.name: list(log_files(cluster, member.name)) for member in cluster.spec.members()}
+    stuck = _list_stuck_programs(said)
     logged = []
     for host in logs:
         logged += _read_lines(cluster, host, fault_ns)
+        if programs := tuple(hop.log for hop in stuck if hop.node == host):
+            older = folded_lines(cluster, host, start_ns - _START_UP_NS, fault_ns - _BASELINE_NS)
+            logged += [line for line in older if line.log.startswith(programs) and severity_of(line.text)]
     redact = partial(redacted_log, secrets=known_secrets(cluster))
-    return replace(summarise_logs(logged, logs, start_ns, fault_ns, redact), logs=logs)
+    summary = summarise_logs(logged, logs, start_ns, fault_ns, redact, roles=roles, stuck=stuck)
+    return replace(summary, logs=logs)
+
+
+def _list_stuck_programs(said: Sequence[LogExcerpt]) -> list[LogExcerpt]:
+    """Return the probed hops whose earlier complaints matter, each with its program as its ``log``."""
+    stuck = []
+    for line in said:
+        problem, _, program = line.text.partition(":")[0].partition(" ")
+        if line.log == HOP_LOG and program and problem in _MAY_PREDATE_FAULT:
+            stuck.append(replace(line, log=program))
+    return stuck
 
 
 def _read_lines(cluster: Cluster, host: str, fault_ns: int) -> list[LogExcerpt]:

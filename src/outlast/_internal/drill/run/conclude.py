@@ -265,7 +265,9 @@ async def _stored_logs(cluster: Cluster, folder: Path, record: RunRecord) -> dic
     if isinstance(cluster, TracesScripts):
         calls = await asyncio.to_thread(cluster.script_calls, record.start_ns, known_secrets(cluster))
         notes[SCRIPTS] = [call.to_document() for call in calls]
-    summary = await asyncio.to_thread(summarise_run, cluster, record.start_ns, record.faults)
+    summary = await asyncio.to_thread(
+        summarise_run, cluster, record.start_ns, record.faults, record.observations, record.waits
+    )
     notes[LOG_SUMMARY] = summary.to_document()
     notes[START_TIME_NS] = time.time_ns() - now_ns() + record.start_ns
     return {**notes, **cluster.run_notes} if isinstance(cluster, HasRunNotes) else notes

@@ -22,7 +22,9 @@ from outlast._internal.postgres.servers.probed import ProbedServers
 
 TIMEOUT_S: Final = 3.0
 _LOG: Final = "log/fault.log"
-_IS_READ_ONLY: Final = "/*NO LOAD BALANCE*/ SELECT current_setting('transaction_read_only')"
+_SESSION_STATE: Final = (
+    "/*NO LOAD BALANCE*/ SELECT current_setting('transaction_read_only'), pg_catalog.pg_is_in_recovery()"
+)
 """The comment makes Pgpool-II send the query where it sends writes."""
 _WAITING_COMMITS: Final = """
 SELECT current_setting('synchronous_standby_names') FROM pg_stat_activity
@@ -37,10 +39,16 @@ _ESTABLISHED: Final = "01"
 
 
 class LoginResult(NamedTuple):
-    """The result of a login and a query. ``error`` is "" if the session could have written."""
+    """The result of a login and a query.
+
+    Attributes:
+        error: Why the session could not have written, or "".
+        is_standby: Whether the server was in recovery. A session on the primary can be read-only too.
+    """
 
     error: str = ""
     is_read_only: bool = False
+    is_standby: bool = False
 
 
 async def try_login(cluster: Cluster, host: str, dsn: str) -> LoginResult:
@@ -51,7 +59,7 @@ async def try_login(cluster: Cluster, host: str, dsn: str) -> LoginResult:
     options = conninfo_to_dict(dsn)
     timeout_s = TIMEOUT_S * len(str(options["host"]).split(","))
     environment = {"PGPASSWORD": cluster.credentials.password(cluster.spec.user)}
-    psql = Program("psql", [build.program("psql"), "-XqwAt", "-c", _IS_READ_ONLY, dsn], _LOG, environment)
+    psql = Program("psql", [build.program("psql"), "-XqwAt", "-c", _SESSION_STATE, dsn], _LOG, environment)
     try:
         done = await cluster.lab.hosts[host].run(psql, timeout_s=scaled(timeout_s))
     except TimeoutError:
@@ -59,7 +67,10 @@ async def try_login(cluster: Cluster, host: str, dsn: str) -> LoginResult:
     if done.code:
         error = done.stderr.strip().partition("\n")[0].split(" failed: ", 1)[-1]
         return LoginResult(" ".join(error.split()) or "psql failed")
-    if done.stdout.strip() == "on":
+    read_only, _, in_recovery = done.stdout.strip().partition("|")
+    if in_recovery == "t":
+        return LoginResult("the server is a standby", is_read_only=True, is_standby=True)
+    if read_only == "on":
         return LoginResult("the session is read-only", is_read_only=True)
     return LoginResult()
 

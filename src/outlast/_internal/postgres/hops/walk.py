@@ -35,7 +35,7 @@ async def find_stuck_hop(cluster: Cluster, layout: HopLayout) -> StuckHop | None
     if view.primary is None:
         return None
     addresses = {host.name: own for host, own in zip(hosts, held, strict=True) if own}
-    walk = _HopWalk(cluster, layout, view.primary, addresses)
+    walk = _HopWalk(cluster, layout, view.primary, addresses, is_split=len(view.primaries) > 1)
     standbys = [node.name for node in view.nodes if node.role is Role.STANDBY and node.healthy]
     return (
         # Waiting commits come first, because they fill the pools and so make the hops in front of them fail.
@@ -58,12 +58,18 @@ class _HopLink:
 
 @dataclass(frozen=True, slots=True)
 class _HopWalk:
-    """The clients' path at one moment. ``addresses`` has the current addresses of each host that responds."""
+    """The clients' path at one moment.
+
+    Attributes:
+        addresses: The current addresses of each host that responds.
+        is_split: Whether another node is not in recovery either, so that a login does not show which one it reached.
+    """
 
     cluster: Cluster
     layout: HopLayout
     primary: str
     addresses: Mapping[str, set[str]]
+    is_split: bool = False
 
     async def failing_hop(self) -> StuckHop | None:
         """Return the hop that keeps a new connection from writing, or None if there is none."""
@@ -82,6 +88,11 @@ class _HopWalk:
                 return obstacle
             if result and link.receiver:
                 stuck = self._failed_login(link, link.receiver, result)
+        if stuck and stuck.problem == "read-only":
+            # No later hop gave a session that could write, so nothing points at a proxy or a pooler.
+            server = Hop(self.primary, "postgres")
+            sentence = f"{server} was the primary, but the clients' sessions were read-only."
+            return _blame(server, "read-only", sentence)
         return stuck
 
     async def hop_with_old_connections(self, standbys: Sequence[str]) -> StuckHop | None:
@@ -159,9 +170,8 @@ class _HopWalk:
         logins = (
             probes.try_login(self.cluster, CLIENT_HOST, self.layout.dsn) for _ in self.cluster.spec.nodes
         )
-        return max(
-            await asyncio.gather(*logins), key=lambda result: (result.is_read_only, bool(result.error))
-        )
+        results = await asyncio.gather(*logins)
+        return max(results, key=lambda result: (result.is_standby, result.is_read_only, bool(result.error)))
 
     async def _try_link(self, link: _HopLink, database: str = "") -> probes.LoginResult | None:
         has_own_login = link.target.address.startswith("/") or link.target.user
@@ -180,15 +190,12 @@ class _HopWalk:
         return await probes.try_login(self.cluster, link.sender.host, dsn)
 
     def _failed_login(self, link: _HopLink, receiver: Hop, result: probes.LoginResult) -> StuckHop:
-        if result.is_read_only and receiver.targets:
+        if result.is_standby and receiver.targets:
             sentence = f"{receiver} sent connections for writes to a standby, although {self.primary} was the primary."
             return _blame(receiver, "reaches-standby", sentence)
-        if result.is_read_only and receiver.program == "postgres":
-            return _blame(
-                receiver,
-                "read-only",
-                f"{receiver} was the primary, but the clients' sessions were read-only.",
-            )
+        if result.is_read_only and not result.is_standby and not (self.is_split and receiver.targets):
+            sentence = f"Sessions through {receiver} reached the primary {self.primary}, but were read-only."
+            return _blame(receiver, "read-only", sentence)
         origin = link.sender.host if link.sender.program else "the clients' host"
         sentence = f"{receiver} failed a probe from {origin}: {result.error}."
         return StuckHop(receiver.host, receiver.program, sentence, "fails", result.error)

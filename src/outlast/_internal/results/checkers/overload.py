@@ -61,6 +61,7 @@ HUNG_NS: Final = 2 * NS_PER_S
 """The duration above which an operation counts as hung: it is waiting for the database, not for a CPU."""
 HEALTH_CHECK_S: Final = 5.0
 """The assumed delay after which a manager takes a node for unhealthy, unless its timeouts are very short."""
+NOT_BY_OVERLOAD: Final = "; overload does not explain this: "
 TOO_BUSY: Final = "this machine was too busy"
 
 
@@ -203,7 +204,7 @@ def invalidate_if_overloaded(
         if history is not None:
             why = refusal_reason(finding, history) or why
         if why:
-            return replace(finding, summary=f"{finding.summary}; overload does not explain this: {why}")
+            return replace(finding, summary=f"{finding.summary}{NOT_BY_OVERLOAD}{why}")
     return replace(
         finding, verdict=Verdict.INVALID, summary=f"{reason}: {finding.summary}", obstacle="overload"
     )

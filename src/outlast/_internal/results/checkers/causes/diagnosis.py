@@ -17,7 +17,13 @@ from outlast._internal.results.checkers.availability.connections import NEW_CONN
 from outlast._internal.results.checkers.base import Finding, Verdict
 from outlast._internal.results.checkers.causes.cause import NOT_IDENTIFIED, Cause
 from outlast._internal.results.checkers.causes.evidence import QuotedLine
-from outlast._internal.results.checkers.causes.novelty import LINES_SHOWN, rank_lines, summarise_logs
+from outlast._internal.results.checkers.causes.novelty import (
+    LINES_SHOWN,
+    drop_bystanders,
+    rank_lines,
+    select_period,
+    summarise_logs,
+)
 from outlast._internal.results.checkers.causes.rule_parts import StandbyRule
 from outlast._internal.results.checkers.causes.rules import CauseRule, LinePattern
 from outlast._internal.results.checkers.causes.search import (
@@ -44,6 +50,7 @@ from outlast._internal.results.checkers.causes.stuck_hop import (
     STUCK_HOP,
     blame_read_only_primary,
     is_refuted,
+    mistakes_primary_for_standby,
     with_stuck_hop,
 )
 from outlast._internal.results.checkers.causes.symptoms import Symptom, symptoms_of
@@ -145,7 +152,7 @@ class Diagnostician:
         reasons = standby_reasons(first, self.standby_rules, self.steps.get("detection"), history)
         for rule in self.rules:
             for search in searches:
-                applies = self._applies(rule, search) and fits_reasons(rule.standbys, reasons)
+                applies = self._applies(rule, search, history) and fits_reasons(rule.standbys, reasons)
                 if applies and (cause := self._proved(rule, search, finding, history)):
                     return with_reasons(_locate(cause, search), reasons, self.standby_rules)
         logged_ns = {step: first.moment_ns(pattern) for step, pattern in self.steps.items()}
@@ -163,12 +170,14 @@ class Diagnostician:
         if not symptoms:
             return ()
         said = [line for line in history.said if line.log != HOP_LOG]
-        logs = self.logs or summarise_logs(said, (), history.start_ns, history.start_ns)
+        logs = self.logs or summarise_logs(
+            said, (), history.start_ns, history.start_ns, roles=history.observations
+        )
         from_s = seconds_in(history, min(symptom.start_ns for symptom in symptoms) - TRAIL_NS)
         until_s = seconds_in(history, max(symptom.end_ns for symptom in symptoms))
-        lines = [
-            line for line in logs.lines if line.severity and line.until_s >= from_s and line.at_s <= until_s
-        ]
+        complaints = [line for line in logs.lines if line.severity]
+        lines = select_period(complaints, from_s, until_s, cause.host, cause.program)
+        lines = drop_bystanders(lines, cause.host, cause.program, cause.problem)
         best = rank_lines(lines, cause.host, cause.program)[:LINES_SHOWN]
         return tuple(QuotedLine(line.at_s, line.host, line.program, line.text, line.times) for line in best)
 
@@ -203,13 +212,14 @@ class Diagnostician:
         moves = moves_of(rule.remedy, settings, is_complete=self.knows_settings)
         return replace(cause, permanent=cause.permanent or is_by_timer, risk=risk, moves=moves)
 
-    def _applies(self, rule: CauseRule, search: LogSearch) -> bool:
+    def _applies(self, rule: CauseRule, search: LogSearch, history: History) -> bool:
         symptom = search.symptom
         return (
             symptom.kind in rule.explains
             and (not rule.facts or not symptom.facts.isdisjoint(rule.facts))
             and has_settings(rule.settings, self.settings)
             and not is_refuted(rule, search)
+            and not mistakes_primary_for_standby(rule, search, history)
         )
 
 

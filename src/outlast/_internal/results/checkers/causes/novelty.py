@@ -14,24 +14,35 @@ from dataclasses import replace
 from typing import Final
 
 from outlast._internal.base.clock import seconds_between
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.checkers.causes.roles import READ_ONLY_REFUSAL, was_primary
 from outlast._internal.results.history.diagnosis import QuotedLogLine, Severity
-from outlast._internal.results.history.history import LogExcerpt
+from outlast._internal.results.history.history import LogExcerpt, NodeObservation
 from outlast._internal.results.history.log_summary import LogSummary
+from outlast._internal.results.history.log_text import POSTGRESQL
 
 LINES_SHOWN: Final = 3
 _LINES_PER_LOG: Final = 15
 RECURRING_S: Final = 10.0
 PAUSE_S_MAX: Final = 20.0
 """The longest pause in a message that still keeps recurring. PgBouncer retries a login after 15 s."""
+_LAST_COMPLAINTS: Final = 2
+"""How many of a program's last complaints are quoted. The very last often gives only the consequence."""
+_EARLIER: Final = "earlier-"
+"""Starts the template of a complaint from before the fault. Passing runs have it too, but must not cancel it."""
 _SAME_HOST_POINTS: Final = 2
 _SAME_PROGRAM_POINTS: Final = 3
 
 _WORD_WITH_DIGIT: Final = r"\b[^\W\d]*\d[\w.:/-]*"
 _WARNING: Final = re.compile(r"(?i)\b(warn(ing)?|is down)\b")
 _ERROR: Final = re.compile(
-    r"(?i)\b(\w*error|fatal|panic|critical|alert|failed|refused|denied|cannot|could not|unable to"
-    r"|no such|not found|does not|is not a)\b"
+    r"(?i)\b((?<![/-])error(?!\.\w)|(?-i:\w+(Error|ERROR))(?!=)|alert(?!\()|fatal|panic|critical|failed|refused|denied"
+    r"|cannot|could not|unable to|no such|not found|does not|is not a)\b"
 )
+"""Matches the words of an error and the names of exceptions, but not ``onerror=``, ``--on-error`` or ``error.log``."""
+_SHELL_TRACE: Final = re.compile(r"\++ ")
+"""Matches a command that ``set -x`` prints. Its words say nothing about its result."""
+_PSQL_ERROR: Final = re.compile(r"(psql:\S+ )?ERROR: ")
 _MILD_LEVEL: Final = re.compile(r'"level":"(warn|info)"|\bINFO\b')
 _LOST_PEER: Final = re.compile(
     r"(?i)connection (refused|reset|to database failed)|timed out|\btimeout\b|no route to|closed the connection"
@@ -81,6 +92,9 @@ def summarise_logs(
     start_ns: int,
     fault_ns: int,
     redact: Callable[[str], str] = str,
+    *,
+    roles: Sequence[NodeObservation] = (),
+    stuck: Collection[LogExcerpt] = (),
 ) -> LogSummary:
     """Return the templates of some lines, and the lines that are new since a fault.
 
@@ -88,15 +102,90 @@ def summarise_logs(
         logged: The lines from before and after the fault. No repeats may be merged across it.
         start_ns: The time from which ``at_s`` counts.
         redact: Hides the secrets in a line. Leave it out only if the lines are redacted already.
+        roles: The samples of the nodes' roles.
+        stuck: The host, the program (as ``log``) and the time of each hop that probes found stuck. If such a program
+            had not complained since the fault, its last complaints from before the fault are added.
     """
     templates = _Templates(hosts, start_ns, redact)
     before = _merge_repeats(templates.label(line) for line in logged if line.at_ns < fault_ns)
     after = _merge_repeats(templates.label(line) for line in logged if line.at_ns >= fault_ns)
+    after = [_weigh_refusal(line, roles, start_ns) for line in after]
     new = sorted(_select_new(after, _measure_templates(before)), key=_rank)
+    for hop in stuck:
+        probed_s = seconds_between(start_ns, hop.at_ns)
+        if all(line.at_s > probed_s for line in _list_complaints(new, hop.node, hop.log)):
+            new[:0] = _last_complaints(before, hop.node, hop.log)
     best = []
     for line in limit_each_log(new, _LINES_PER_LOG):
         best.append(replace(line, text=_to_readable(redact(line.text))))
     return LogSummary(_measure_templates([*before, *after]), tuple(best))
+
+
+def _weigh_refusal(line: QuotedLogLine, roles: Sequence[NodeObservation], start_ns: int) -> QuotedLogLine:
+    """Make an error of a refused write if a script got it, or if the primary keeps logging it. Others are routine."""
+    if READ_ONLY_REFUSAL not in line.text:
+        return line
+    if line.program == POSTGRESQL:
+        until_ns = start_ns + int(line.until_s * NS_PER_S)
+        since_ns = until_ns - int(RECURRING_S * NS_PER_S)
+        is_error = line.lasted_s >= RECURRING_S and was_primary(roles, line.host, since_ns, until_ns)
+    else:
+        is_error = bool(_PSQL_ERROR.match(line.text))
+    return replace(line, severity=Severity.ERROR) if is_error else line
+
+
+def _list_complaints(lines: Iterable[QuotedLogLine], host: str, program: str) -> list[QuotedLogLine]:
+    return [line for line in lines if line.severity and _is_from(line, host, program)]
+
+
+def _is_from(line: QuotedLogLine, host: str, program: str) -> bool:
+    return bool(program) and line.host == host and line.program.startswith(program)
+
+
+def _last_complaints(lines: Iterable[QuotedLogLine], host: str, program: str) -> list[QuotedLogLine]:
+    """Return a program's last complaint, and any just before it. They may be outdated, so they are only warnings."""
+    complaints = sorted(_list_complaints(lines, host, program), key=lambda line: line.until_s)
+    last = []
+    for line in complaints[-_LAST_COMPLAINTS:]:
+        if complaints[-1].until_s - line.until_s <= RECURRING_S:
+            last.append(replace(line, template=_EARLIER + line.template, severity=Severity.WARNING))
+    return last
+
+
+def predates_fault(line: QuotedLogLine) -> bool:
+    """Return whether a line is a stuck program's complaint from before the fault."""
+    return line.template.startswith(_EARLIER)
+
+
+def select_period(
+    lines: Iterable[QuotedLogLine], from_s: float, until_s: float, host: str, program: str
+) -> list[QuotedLogLine]:
+    """Return the lines of a period, and what the stuck program last complained about before the fault."""
+    selected = []
+    for line in lines:
+        is_earlier_complaint = predates_fault(line) and _is_from(line, host, program)
+        if is_earlier_complaint or (line.until_s >= from_s and line.at_s <= until_s):
+            selected.append(line)
+    return selected
+
+
+def drop_bystanders(
+    lines: Iterable[QuotedLogLine], host: str, program: str, problem: str
+) -> list[QuotedLogLine]:
+    """Return the lines that are evidence beside a stuck hop: its own, and the errors of other programs.
+
+    The other programs' warnings are mostly about the injected fault.
+
+    Args:
+        problem: What probes found wrong with the hop. If it is "", no hop is known, and all lines stay.
+    """
+    kept = []
+    for line in lines:
+        is_of_replication = problem == "commit-waits" and line.program.startswith(program)
+        is_involved = not problem or is_of_replication or _is_from(line, host, program)
+        if is_involved or line.severity >= Severity.ERROR:
+            kept.append(line)
+    return kept
 
 
 def _to_readable(text: str) -> str:
@@ -179,7 +268,7 @@ def _merge_repeats(logged: Iterable[QuotedLogLine]) -> list[QuotedLogLine]:
 def severity_of(text: str) -> Severity:
     """Return how bad a log line is, by its words."""
     is_error = _ERROR.search(text)
-    if not (is_error or _WARNING.search(text)) or _ROUTINE.search(text):
+    if not (is_error or _WARNING.search(text)) or _ROUTINE.search(text) or _SHELL_TRACE.match(text):
         return Severity.INFO
     is_mild = _LOST_PEER.search(text) or _MILD_LEVEL.search(text)
     return Severity.ERROR if is_error and not is_mild else Severity.WARNING

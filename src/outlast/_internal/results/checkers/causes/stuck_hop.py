@@ -7,10 +7,15 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from outlast._internal.base.clock import seconds_between
+from outlast._internal.base.units import NS_PER_S
 from outlast._internal.results.checkers.causes.cause import Cause
+from outlast._internal.results.checkers.causes.novelty import RECURRING_S
+from outlast._internal.results.checkers.causes.roles import READ_ONLY_REFUSAL, was_primary
 from outlast._internal.results.checkers.causes.rules import CauseRule, LinePattern
 from outlast._internal.results.checkers.causes.search import HOP_LOG, LogSearch
 from outlast._internal.results.checkers.causes.settings import timer_s
+from outlast._internal.results.history.history import History
+from outlast._internal.results.history.log_text import POSTGRESQL
 
 STUCK_HOP: Final = "stuck-hop"
 """The ID of the cause if probes show where the writes were stuck, but nothing shows why."""
@@ -33,12 +38,20 @@ class _ProbedHop:
 
 
 def blame_read_only_primary(search: LogSearch) -> Cause | None:
-    """Return the cause if the primary refused writes. What the proxies and standbys did then proves nothing."""
+    """Return the cause if sessions on the primary were read-only. What the proxies and standbys did proves nothing."""
     symptom = search.symptom
     hop = _probed_hop(search, replace(_HOP, at="until-end") if symptom.kind == "node-behind" else _HOP)
     if hop is None or hop.problem != "read-only" or symptom.kind not in ("outage", "node-behind"):
         return None
-    remedy = f"Find what turns default_transaction_read_only on for {hop.host}, and correct that first."
+    if hop.program == "postgres":
+        remedy = f"Find what turns default_transaction_read_only on for {hop.host}, and correct that first."
+    elif symptom.kind == "outage":
+        remedy = (
+            f"Find what makes the sessions of {hop.program} on {hop.host} read-only, such as a statement that it "
+            "runs on each new connection."
+        )
+    else:
+        return None  # the standbys do not go through the clients' proxy
     return Cause(
         READ_ONLY_PRIMARY,
         hop.sentence,
@@ -61,6 +74,23 @@ def is_refuted(rule: CauseRule, search: LogSearch) -> bool:
     if rule.timer and "slow-route" in rule.facts and search.symptom.serving_ns and hop.problem == "fails":
         wait_s = timer_s(rule.timer, search.settings) or _UNKNOWN_TIMER_S
         return seconds_between(search.symptom.serving_ns, hop.at_ns) > wait_s + _TIMER_MARGIN_S
+    return False
+
+
+def mistakes_primary_for_standby(rule: CauseRule, search: LogSearch, history: History) -> bool:
+    """Return whether a rule infers a standby from the clients' read-only errors, although the primary raised them."""
+    refusal = f"25006: cannot execute INSERT {READ_ONLY_REFUSAL}"
+    if not any(pattern.log == "client" and pattern.match.search(refusal) for pattern in rule.when):
+        return False
+    symptom = search.symptom
+    for line in search.lines:
+        if line.log != POSTGRESQL or READ_ONLY_REFUSAL not in line.text:
+            continue
+        until_ns = min(line.last_ns, symptom.end_ns)
+        since_ns = until_ns - int(RECURRING_S * NS_PER_S)
+        has_recurred = since_ns >= max(line.at_ns, symptom.start_ns)
+        if has_recurred and was_primary(history.observations, line.node, since_ns, until_ns):
+            return True
     return False
 
 
