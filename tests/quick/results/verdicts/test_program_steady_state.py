@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 from histories import s
+from histories import seen as observed
 from program_runs import BEFORE, QUICK, during, program
 
 from outlast._internal.results.checkers.programs.downtime import ProgramOutage
@@ -134,3 +135,38 @@ def test_a_rare_job_must_work_when_it_is_next_due(after, verdict):
 def test_a_duplicate_is_blamed_on_a_released_lock_before_a_retry(seen, cause):
     ids = IdComparison(stored=9, duplicated=1, first_duplicated=("7",))
     assert SqlChecks("command").check(run(*seen, ids=ids), 0).cause.rule == f"program-{cause}"
+
+
+@pytest.mark.parametrize(
+    ("queries", "words", "advice"),
+    [
+        ([part("queries", QUICK)], "stayed connected to n1", "Accept only connections"),
+        ([part("queries", BEFORE)], "kept opening new connections to n1", "Your program does reconnect"),
+        ([], "kept using n1", "Connect by name"),
+    ],
+)
+def test_a_session_that_stays_on_a_standby_differs_from_new_connections_to_it(queries, words, advice):
+    cause = outage(run(errors(12, 30, READ_ONLY), *queries, orders=BEFORE)).cause
+    assert words in cause.sentence
+    assert cause.remedy.startswith(advice)
+
+
+def test_a_primary_that_refuses_writes_is_not_called_a_standby():
+    history = run(errors(12, 30, READ_ONLY), orders=BEFORE)
+    cause = outage(replace(history, observations=(observed(10, "n1", "primary", 2),))).cause
+    assert (cause.rule, "standby" in cause.sentence) == ("program-repeats-error", False)
+
+
+@pytest.mark.parametrize(
+    ("printed", "reconnects"),
+    [
+        ('connection to server at "172.28.0.11", port 5432 failed: session is read-only', True),
+        ("Error: connect ECONNREFUSED 172.28.0.11:5432", True),
+        ("connection timeout expired", True),
+        ("Error: connect ECONNREFUSED 127.0.0.1:6379", False),
+        ("OperationalError: the connection is closed", False),
+    ],
+)
+def test_a_program_that_keeps_reconnecting_is_not_advised_to_reconnect(printed, reconnects):
+    history = run(part("queries", BEFORE), orders=BEFORE, printed_errors=(errors(12, 30, printed),))
+    assert outage(history).cause.remedy.startswith("Your program does reconnect") == reconnects

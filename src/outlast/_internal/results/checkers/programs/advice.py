@@ -12,6 +12,8 @@ from typing import Final
 
 DEAD_HOST: Final = "program-waits-for-dead-host"
 READ_ONLY: Final = "program-stays-on-read-only"
+OLD_ADDRESS: Final = "old-address"
+"""The advice for a program whose new connections go to the wrong host. Several causes share it."""
 NEVER_RECONNECTED: Final = "program-never-reconnected"
 EXITED: Final = "program-exited"
 
@@ -32,6 +34,11 @@ GENERAL: Final = {
     READ_ONLY: (
         "Accept only connections to a server that can write, and discard a connection after SQLSTATE 25006. "
         "A health check such as SELECT 1 also succeeds on a standby."
+    ),
+    OLD_ADDRESS: (
+        "Your program does reconnect, but each new connection must find the primary again. Connect by name, and do not "
+        "keep an IP address from start-up or in a DNS cache. With a single address, target_session_attrs cannot help. "
+        "With a list of hosts, name every node, and accept only a server that can write."
     ),
     NEVER_RECONNECTED: (
         "After a connection error, discard the connection and open a new one, until that succeeds. "
@@ -226,6 +233,8 @@ def advice(rule: str, drivers: Collection[str]) -> str:
     """
     lines = [GENERAL[rule]]
     stacks = _stacks(drivers)
+    if rule == OLD_ADDRESS and "pgjdbc" in drivers:
+        lines += [f"For pgjdbc: {_JVM_DNS.instruction}:", indent(_JVM_DNS.code, "    ")]
     if not stacks and rule in SETTINGS:
         lines.append(
             "Outlast did not recognise your driver, so it cannot name the settings. See docs/guides/driver-settings.md."

@@ -11,8 +11,14 @@ from typing import Final
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.base.wording import joined, plural, rounded_seconds
 from outlast._internal.results.checkers.causes.cause import Cause
+from outlast._internal.results.checkers.causes.roles import was_primary
 from outlast._internal.results.checkers.durability.writes import seconds_in
-from outlast._internal.results.checkers.programs.advice import advice
+from outlast._internal.results.checkers.programs.advice import (
+    NEVER_RECONNECTED,
+    OLD_ADDRESS,
+    READ_ONLY,
+    advice,
+)
 from outlast._internal.results.checkers.programs.steady_state import MARGIN_NS, repeated_errors
 from outlast._internal.results.history.comparison import described_writes
 from outlast._internal.results.history.history import History
@@ -24,10 +30,17 @@ _NAMED_ERROR: Final = re.compile(r"[a-z](Error|Exception|Timeout)\b")
 _POOL_TIMEOUT: Final = re.compile(
     r"(?is)(?=.*time(d )?out)(?=.*(pool|acquir|checkout|trying to connect|get a conn))"
 )
+_ADDRESS: Final = re.compile(r"(?<![\d.])(?!127\.)\d{1,3}(?:\.\d{1,3}){3}(?!\.?\d)")
+_WRONG_HOST: Final = re.compile(
+    r"(?i)session is read-only|in hot standby mode|\brefused\b|ECONNREFUSED|EHOSTUNREACH|no route to host"
+    r"|timeout expired|connect ETIMEDOUT|connect call failed|dial tcp|the database system is"
+)
+"""Matches the errors of an attempt to connect to a host that is down or is a standby."""
 _CLOSE_SESSIONS: Final = (
     "Make the proxy close them: `on-marked-down shutdown-sessions` in HAProxy, or `tcp_user_timeout` and keepalives "
     "in PgBouncer. TCP timeouts in your program cannot help; only its own deadline for each query can."
 )
+_IF_RECONNECTING: Final = "Connect by name, and do not keep an IP address from start-up."
 _MISSED_SAMPLE_NS: Final = 18 * NS_PER_S // 10
 
 
@@ -56,10 +69,16 @@ def described_waits(record: ProgramRecord, waits: Sequence[SocketWait]) -> str:
     return f"{len(waits)} of {plural(total, 'connection')} waiting for {hosts}"
 
 
-def cause_in_program(record: ProgramRecord, rule: str, sentence: str, *, permanent: bool = True) -> Cause:
-    """Return a ``Cause`` whose remedy is tailored to the database drivers that the user's program uses."""
+def cause_in_program(
+    record: ProgramRecord, rule: str, sentence: str, *, permanent: bool = True, advised: str = ""
+) -> Cause:
+    """Return a ``Cause`` whose remedy is tailored to the database drivers that the user's program uses.
+
+    Args:
+        advised: The key of the advice, if that of ``rule`` does not fit.
+    """
     drivers = record.steady_state.drivers if record.steady_state else ()
-    return Cause(rule, sentence, remedy=advice(rule, drivers), permanent=permanent)
+    return Cause(rule, sentence, remedy=advice(advised or rule, drivers), permanent=permanent)
 
 
 def downtime_cause(
@@ -135,12 +154,8 @@ def _observed_cause(
         )
         return cause_in_program(record, "program-waits-for-dead-host", sentence)
     errors = repeated_errors(record, back_ns)
-    if refusals := [series for series in errors if _READ_ONLY.search(series.message)]:
-        sentence = (
-            f"Your program stayed connected to {refusals[-1].node}, a standby, which refused its writes with SQLSTATE "
-            f"25006 until {seconds_in(history, refusals[-1].until_ns):.1f} s."
-        )
-        return cause_in_program(record, "program-stays-on-read-only", sentence)
+    if refusals := [series for series in errors if _is_standbys_refusal(history, series)]:
+        return _cause_of_refusals(history, record, refusals[-1])
     if errors:
         last = max(errors, key=lambda series: series.until_ns)
         sentence = (
@@ -148,14 +163,52 @@ def _observed_cause(
             f"did not get before the fault: {last.message}"
         )
         return cause_in_program(record, "program-repeats-error", sentence)
+    since = f"New connections could commit from {seconds_in(history, back_ns):.1f} s on"
+    has_exited = any(part.kind is PartKind.PROCESSES for part in parts)
+    if not ended and not has_exited and (attempts := _described_attempts(printed_error(record, back_ns))):
+        sentence = f"{since}, but {attempts}."
+        return cause_in_program(record, NEVER_RECONNECTED, sentence, advised=OLD_ADDRESS)
     if found := next(_causes_of_parts(record, parts, ended=ended), None):
         return found
-    since = f"New connections could commit from {seconds_in(history, back_ns):.1f} s on"
     if ended:
         sentence = f"{since}, so the rest of the delay was in your program."
         return cause_in_program(record, "program-slow-to-recover", sentence, permanent=False)
     what = joined([described_part(part) for part in parts[:3]] or ["your program's writes"])
     return cause_in_program(record, "program-never-reconnected", f"{since}, but {what} did not resume.")
+
+
+def _is_standbys_refusal(history: History, series: ErrorSeries) -> bool:
+    is_refusal = bool(_READ_ONLY.search(series.message))
+    return is_refusal and not was_primary(history.observations, series.node, series.since_ns, series.until_ns)
+
+
+def _cause_of_refusals(history: History, record: ProgramRecord, series: ErrorSeries) -> Cause:
+    """Return whether a session stayed on a standby, or new connections kept going there.
+
+    The program's queries are seen only on connections that last. If they are missing while the standby refuses
+    writes, those writes came over new connections.
+    """
+    until_s = seconds_in(history, series.until_ns)
+    standby = f"{series.node}, a standby, which refused its writes with SQLSTATE 25006 until {until_s:.1f} s"
+    parts = record.steady_state.parts if record.steady_state else ()
+    queries_ns = [at_ns for part in parts if part.kind is PartKind.QUERIES for at_ns in part.times_ns]
+    if not queries_ns:
+        cause = cause_in_program(record, READ_ONLY, f"Your program kept using {standby}.")
+        return replace(cause, remedy=f"{_IF_RECONNECTING} {cause.remedy}")
+    if any(series.since_ns <= at_ns <= series.until_ns for at_ns in queries_ns):
+        return cause_in_program(record, READ_ONLY, f"Your program stayed connected to {standby}.")
+    sentence = f"Your program kept opening new connections to {standby}."
+    return cause_in_program(record, READ_ONLY, sentence, advised=OLD_ADDRESS)
+
+
+def _described_attempts(printed: str) -> str:
+    """Return a clause on the program's new connections if its error shows that they miss the primary, or else ""."""
+    addresses = set(_ADDRESS.findall(printed))
+    if len(addresses) == 1 and _WRONG_HOST.search(printed):
+        return f"your program kept opening new connections to {addresses.pop()}, which did not lead to the primary"
+    if "connection timeout expired" in printed:
+        return "your program's new connections kept timing out"
+    return ""
 
 
 def _causes_of_parts(record: ProgramRecord, parts: Sequence[ProgramPart], *, ended: bool) -> Iterator[Cause]:
