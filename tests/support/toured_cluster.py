@@ -73,6 +73,7 @@ class TouredCluster:
             touring=lambda *_: contextlib.nullcontext(),
             duties=self.feature_duties,
             last_duties=AsyncMock(return_value=[]),
+            note_blocked_writes=set,
         )
         self.pressure = 0.0
         self.lags = ()

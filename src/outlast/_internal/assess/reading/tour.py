@@ -99,6 +99,7 @@ def _time_duty(duty: HostDuty, outcome: RunOutcome, experiment: Experiment) -> H
         duty = replace(duty, downtime_s=downtime_s)
     limit_s = experiment.outage_limit_s
     if FindingKind.SLOW_RECOVERY in outcome.found and duty.state == "proved" and downtime_s > limit_s:
-        reason = f"{duty.reason}, but that took {downtime_s:.1f} s; the limit is {limit_s:g} s"
+        delay = "that took" if keeps_writes_going(duty.duty) else "it was down for"
+        reason = f"{duty.reason}, but {delay} {downtime_s:.1f} s; the limit is {limit_s:g} s"
         return replace(duty, state="failed", reason=reason)
     return duty

@@ -61,6 +61,7 @@ class EntryDowntimes:
         self._faults = faults
         self._samples = defaultdict[str, list[_EntrySample]](list)
         self._skipping_ns: dict[str, float] = {}
+        self._carried_from_ns: dict[str, list[int]] = {}
 
     @contextlib.asynccontextmanager
     async def sampling(self, entries: Sequence[ClientEntry]) -> AsyncIterator[None]:
@@ -117,12 +118,20 @@ class EntryDowntimes:
         """Record the result of a probe that has just ended."""
         self._samples[route].append(_EntrySample(now_ns(), now_ns(), works))
 
+    def carry_outage(self, route: str) -> bool:
+        """Make a route's current outage count in every later ``longest_s``. Return whether it has one."""
+        outages = self._outages(route, 0)
+        if not outages or outages[-1].end_ns is not None or not outages[-1].has_failures:
+            return False
+        self._carried_from_ns.setdefault(route, []).append(outages[-1].start_ns)
+        return True
+
     def longest_s(self, route: str, since_ns: int) -> float:
-        """Return the longest outage after ``since_ns``. One that has not ended counts until now."""
-        lengths_s = [
-            seconds_between(outage.start_ns, outage.end_ns or now_ns())
-            for outage in self._outages(route, since_ns)
-        ]
+        """Return the longest outage that was carried or came after ``since_ns``. One that goes on counts until now."""
+        carried_ns = self._carried_from_ns.get(route, ())
+        outages = [outage for outage in self._outages(route, 0) if outage.start_ns in carried_ns]
+        outages += self._outages(route, since_ns)
+        lengths_s = [seconds_between(outage.start_ns, outage.end_ns or now_ns()) for outage in outages]
         return round(max(lengths_s, default=0.0), 1)
 
     async def stays_up(self, entry: ClientEntry, since_ns: int, confirm_s: float) -> bool:

@@ -20,6 +20,7 @@ from outlast._internal.results.history.features import FeatureKind, FeatureState
 from outlast._internal.results.history.history import STEADY_S, FaultRecord
 
 ENTRY_WAIT_S_MIN: Final = 5.0
+_WRITES_WERE_BLOCKED: Final = "it answers queries, but the clients could not write earlier in this step"
 
 Attempts = Callable[[float], AsyncIterator[int]]
 """Yields the time of the first attempt once for each attempt, for a number of seconds."""
@@ -75,7 +76,9 @@ class FeatureDuties:
         self._cluster, self._features = cluster, cast("ShowsFeatures", cluster)
         self._entries = self._features.client_entries()
         self._before = {state.name: state for state in before}
+        self._faults = faults
         self._downtimes = EntryDowntimes(faults)
+        self._unprovable: set[str] = set()
         self._first_primary: str | None = None
         self._visited: set[str | None] = set()
         self.failed: dict[str, FeatureState] = {}
@@ -121,6 +124,24 @@ class FeatureDuties:
             await self._features.managed_slots()
         return judged
 
+    def note_blocked_writes(self) -> set[str]:
+        """Record that the clients cannot write, and return the duties whose earlier proofs no longer hold.
+
+        An entry that is down keeps that downtime, even if it is judged only after the healing. Any other entry at
+        the clients' address cannot be proved in this step, because a query does not show that it lets writes through.
+        """
+        affected, lost = _hit_members(self._faults)
+        doubtful = set()
+        for name, entry in self._entries.items():
+            if not self._can_serve(entry, affected, lost):
+                continue
+            if self._downtimes.carry_outage(entry.route):
+                doubtful.add(duty_of(entry.kind, name))
+            elif entry.follows_writes and entry.kind is not FeatureKind.READ_PORT:
+                doubtful.add(duty_of(entry.kind, name))
+                self._unprovable.add(name)
+        return doubtful
+
     async def at_end(
         self, names: Collection[str], faults: Sequence[FaultRecord], limit_s: float, attempts: Attempts
     ) -> list[HostDuty]:
@@ -145,14 +166,15 @@ class FeatureDuties:
         self, faults: Sequence[FaultRecord], since_ns: int, limit_s: float, attempts: Attempts
     ) -> _StepEnd:
         view = await self._cluster.view()
-        active = [fault for fault in faults if fault.healed_ns is None]
-        lost = {name for fault in active if fault.fault != "service_stop" for name in fault.targets}
+        affected, lost = _hit_members(faults)
         lost |= {node.name for node in view.nodes if node.state == "unreachable"}
-        affected = lost.union(*(fault.targets for fault in active))
-        return _StepEnd(view.primary, affected, lost, since_ns, limit_s, attempts)
+        return _StepEnd(view.primary, affected | lost, lost, since_ns, limit_s, attempts)
 
     def _should_serve(self, entry: ClientEntry, step: _StepEnd) -> bool:
-        gone = step.affected if entry.hosts or not entry.follows_writes else step.lost
+        return self._can_serve(entry, step.affected, step.lost)
+
+    def _can_serve(self, entry: ClientEntry, affected: set[str], lost: set[str]) -> bool:
+        gone = affected if entry.hosts or not entry.follows_writes else lost
         return entry.can_serve_without(gone, self._cluster.spec)
 
     async def _ends_steady(self, entry: ClientEntry, healed_ns: int, step: _StepEnd) -> bool:
@@ -220,6 +242,8 @@ class FeatureDuties:
         wait_s = max(left_s, ENTRY_WAIT_S_MIN) if left_s > 0 else self._features.features_wait_s
         async for _since_ns in step.attempts(wait_s):
             state = await self._downtimes.recorded(entry.route, entry.probe)
+            if state.level and before.name in self._unprovable:
+                return replace(_duty(state, _WRITES_WERE_BLOCKED), is_testable=False)
             if state.level:
                 label = f"but needs {joined(sorted(set(entry.hosts)))}" if entry.hosts else ""
                 duty = replace(_duty(state, state.detail), state="proved", label=label)
@@ -274,6 +298,14 @@ class FeatureDuties:
         self.failed[state.name] = replace(state, detail=f"{when}: {state.detail}")
         duty = _duty(state, f"{state.name} did not work {when}: {state.detail}")
         return replace(duty, host=state.node or WHOLE_CLUSTER, state="failed")
+
+
+def _hit_members(faults: Sequence[FaultRecord]) -> tuple[set[str], set[str]]:
+    """Return the members that have an active fault, and those of them on which more than a service was stopped."""
+    active = [fault for fault in faults if fault.healed_ns is None]
+    affected = {name for fault in active for name in fault.targets}
+    lost = {name for fault in active if fault.fault != "service_stop" for name in fault.targets}
+    return affected, lost
 
 
 def _duty(state: FeatureState, reason: str) -> HostDuty:

@@ -121,6 +121,10 @@ class FeatureWatch:
         self._lapses |= self._duties.failed
         return duties
 
+    def note_blocked_writes(self) -> set[str]:
+        """Record that a step has failed while the clients cannot write. Return the duties that this puts in doubt."""
+        return self._duties.note_blocked_writes() if self._duties else set()
+
     async def last_duties(self, faults: Sequence[FaultRecord], limit_s: float) -> list[HostDuty]:
         """At the end of ``touring``, probe the proved entries again. Return the duties of those that now flap."""
         if self._duties is None or not self._duties.proved:

@@ -1,9 +1,10 @@
 """A step without an outage proves a port only by a steady period of close probes."""
 
+from dataclasses import replace
 from functools import partial
 
 import pytest
-from toured_cluster import TouredCluster, run_step
+from toured_cluster import TouredCluster, run_step, takeover
 
 from outlast._internal.base.clock import now_ns
 from outlast._internal.drill.run import feature_duties, feature_watch
@@ -126,3 +127,22 @@ async def test_databases_are_not_probed_closely_throughout_a_long_fault():
     cluster = TwelveEntries(FeatureKind.DATABASE)
     await run_step(cluster, "loss", on="db3", heal=60)
     assert cluster.probes < 12 * 40
+
+
+class BlocksClients(TwelveEntries):
+    """A cluster whose clients cannot write while db1 is off. All entries are at their address."""
+
+    def client_entries(self):
+        return {name: replace(entry, follows_writes=True) for name, entry in super().client_entries().items()}
+
+
+@pytest.mark.parametrize("kind", [FeatureKind.PORT, FeatureKind.LOGIN])
+async def test_an_entry_is_not_proved_without_downtime_in_a_step_that_blocked_the_clients(kind):
+    cluster = BlocksClients(kind, lambda _at_s: True)
+    cluster.after("off db1", is_blocked=True).after("undo off db1", is_blocked=False)
+    step = await takeover(cluster)
+    dead, answering = (step.duties[f"cluster {duty_of(kind, name)}"] for name in cluster.names[:2])
+    assert dead.downtime_s == pytest.approx(
+        cluster.times_s["undo off db1"] - cluster.times_s["off db1"], abs=5
+    )
+    assert (answering.state, answering.is_testable) == ("untested", False)

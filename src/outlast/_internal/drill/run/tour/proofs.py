@@ -71,6 +71,15 @@ class StepProofs:
     def fail(self, host: str, duty: str, reason: str, label: str = "") -> None:
         self.record(HostDuty(host, duty, "failed", reason, label))
         self.has_culprit = True
+        if self.waits.are_clients_down:
+            self._withdraw_entry_proofs()
+
+    def _withdraw_entry_proofs(self) -> None:
+        """Take back what the step has proved about the ports, databases and logins that the clients depend on."""
+        withdrawn = self._subject.feature_watch.note_blocked_writes()
+        self.duties[:] = [
+            duty for duty in self.duties if duty.state != "proved" or duty.duty not in withdrawn
+        ]
 
     def excuse(self, duty: HostDuty | None, error: StepOverloadedError) -> None:
         """Leave a duty untested, because overload explains what went wrong."""

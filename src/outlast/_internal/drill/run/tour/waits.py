@@ -45,6 +45,9 @@ class StepWaits:
 
     Args:
         limit_s: The drill's limit on downtime.
+
+    Attributes:
+        are_clients_down: Whether the latest wait for the clients' writes timed out.
     """
 
     def __init__(self, subject: ClusterSubject, faults: TourFaults, limit_s: float) -> None:
@@ -52,6 +55,7 @@ class StepWaits:
         self._watch = subject.watch
         self._faults = faults
         self._limit_s = limit_s
+        self.are_clients_down = False
         self._clients = ClientRecovery(
             subject.load, subject.prepared.checkers, limit_s, subject.watch, is_requested=True
         )
@@ -119,10 +123,12 @@ class StepWaits:
         for _ in range(_CLIENT_WAITS_MAX):
             shift_ns = int((wait_s - self._limit_s) * NS_PER_S)
             if await self._clients.wait(wanted_ns, from_ns + shift_ns, self._faults.records):
+                self.are_clients_down = False
                 return round(seconds_between(since_ns, now_ns()), 1)
             await asyncio.sleep(TICK_S)  # the monitor records a stall at its next tick
             wait_s = self._stalled_s(from_ns)
             if wait_s <= LAG_S_MAX:
+                self.are_clients_down = True
                 return None
             from_ns = now_ns()
         raise StepOverloadedError(f"{TOO_BUSY} (Outlast kept stalling): the clients did not write")
