@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import fnmatch
 import hashlib
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field, fields, replace
 from ipaddress import IPv4Interface
 from posixpath import basename
 from typing import Final
@@ -36,8 +36,8 @@ FORMATION_FILE: Final = "pg_autoctl-settings.json"
 VERSIONS_FILE: Final = "versions.txt"
 """The name of the file that lists the version of each program on each host. It is next to the ``hosts`` file."""
 COLLECTED_PRESET: Final = "/etc/systemd/system-preset/50-collected.preset"
-_REMARKS: Final = ("differences", "gaps", "to_fetch", "unreadable", "unused")
-"""The fields of a ``Stack`` that only report on it. No setting depends on them."""
+_REMARKS: Final = ("differences", "gaps", "to_fetch", "unreadable", "unused", "expected", "changes")
+"""The fields of a ``Stack`` or a host that only report on it. No setting depends on them."""
 
 
 class PlacementLimitError(ConfigError):
@@ -99,6 +99,8 @@ class StackHost:
         files: The host's files, by absolute path.
         versions: The version of each program on the user's real host, by program.
         empty_directories: The empty directories among the user's files.
+        expected: The user's files with the recorded changes. A started lab is compared with these.
+        changes: The differences that describe those changes.
     """
 
     name: str
@@ -107,6 +109,8 @@ class StackHost:
     files: dict[str, HostFile] = field(default_factory=dict)
     versions: dict[str, str] = field(default_factory=dict)
     empty_directories: list[str] = field(default_factory=list)
+    expected: dict[str, HostFile] = field(default_factory=dict, compare=False, repr=False)
+    changes: list[LabDifference] = field(default_factory=list, compare=False, repr=False)
 
     @property
     def address(self) -> str:
@@ -143,6 +147,33 @@ class StackHost:
     def supply(self, path: str, text: str) -> None:
         """Add a file unless the host has it."""
         self.files.setdefault(path, HostFile(text.encode(), is_executable=text.startswith("#!")))
+
+    def record_files(self) -> None:
+        """Note the user's files as they are now. From here on, only ``change`` and ``move`` may alter them."""
+        self.expected = {path: file for path, file in self.files.items() if file.origin}
+
+    def change(self, path: str, file: HostFile | None, *differences: LabDifference) -> None:
+        """Replace a file, or remove it for None. If it is the user's, `differences` must describe that for reports."""
+        old = self.files.get(path)
+        if file:
+            self.files[path] = file
+        else:
+            del self.files[path]
+        expected = self.expected.get(path)
+        # A change that is not described, or that follows an unrecorded one, must stay unexpected.
+        if not (differences and old and expected) or old.content != expected.content or file == old:
+            return
+        self.changes += differences
+        if file:
+            self.expected[path] = replace(expected, content=file.content)
+        else:
+            del self.expected[path]
+
+    def move(self, path: str, target: str) -> None:
+        """Give a file another path, for as long as it would be in the way."""
+        self.files[target] = self.files.pop(path)
+        if path in self.expected:
+            self.expected[target] = self.expected.pop(path)
 
 
 @dataclass(slots=True)
@@ -198,11 +229,12 @@ class Stack:
 
     def differ(
         self, file: str, yours: str, lab: str, *, line: int | None = None, decisive: bool = True
-    ) -> None:
-        """Record a difference between the user's files and the lab, unless it is already recorded."""
+    ) -> LabDifference:
+        """Record a difference between the user's files and the lab, unless it is already recorded, and return it."""
         difference = LabDifference(file=file, line=line, yours=yours, lab=lab, decisive=decisive)
         if difference not in self.differences:
             self.differences.append(difference)
+        return difference
 
     def state(self) -> object:
         """Return a value that equals an earlier one only if the hosts, their files and the settings are unchanged."""

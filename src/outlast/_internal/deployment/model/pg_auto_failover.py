@@ -25,7 +25,7 @@ from outlast._internal.deployment.formats.formation import (
 )
 from outlast._internal.deployment.formats.pg_autoctl import read_autoctl_config, with_autoctl_option
 from outlast._internal.deployment.formats.settings import Edit, FileSetting, FileSettings
-from outlast._internal.deployment.formats.standby_names import standby_names
+from outlast._internal.deployment.formats.standby_names import StandbyNames, standby_names
 from outlast._internal.deployment.formats.values import connection_options
 from outlast._internal.deployment.hosts import HostFile
 from outlast._internal.deployment.model.addresses import AddressBook
@@ -290,15 +290,23 @@ class FormationSettings:
         if assigned := self.at(STANDBY_NAMES, primary.name):
             wanted = standby_names(assigned.text.strip("'"))
             differs = (own.count, set(own.names)) != (wanted.count, set(wanted.names))
+            differs = differs or (wanted.quorum and _prefers_some(own))
             return at if differs and host.origin_of(path) else None
         if not at or self.sync_under(primary.name) == "off":
             return None
         standbys = [node for node in self.nodes if node != primary.name and self.is_in_quorum(node)]
         lacks_one = "*" not in own.names and len(own.names) < len(standbys)
-        return at if lacks_one or own.count != max(1, self.number_sync_standbys) else None
+        return (
+            at if lacks_one or _prefers_some(own) or own.count != max(1, self.number_sync_standbys) else None
+        )
 
     def sync_under(self, primary: str) -> Literal["off", "on", "quorum"]:
         """Return the value of ``sync`` in a cluster file that applies while a node is the primary."""
         if not any(self.is_in_quorum(node) for node in self.nodes if node != primary):
             return "off"
         return "quorum" if self.number_sync_standbys else "on"
+
+
+def _prefers_some(standbys: StandbyNames) -> bool:
+    """Return whether commits wait for the first standbys of a longer list. The monitor expects any of them to do."""
+    return not standbys.quorum and len(standbys.names) > standbys.count

@@ -7,6 +7,7 @@ import secrets
 from dataclasses import replace
 from typing import Final
 
+from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.pgpool import PgpoolInstance
 from outlast._internal.deployment.services import running
@@ -19,9 +20,12 @@ RANDOM_PASSWORD: Final = "@OUTLAST_RANDOM@"
 def fill_passwords(stack: Stack) -> None:
     """Replace `RANDOM_PASSWORD` in the files of all hosts with one new random password."""
     placeholder, password = RANDOM_PASSWORD.encode(), secrets.token_hex(16).encode()
+    lab = "the lab puts a new password there"
     for host in stack.hosts:
         for path, file in host.files.items():
-            host.files[path] = replace(file, content=file.content.replace(placeholder, password))
+            if placeholder in file.content:
+                filled = LabDifference(file=file.origin, yours=RANDOM_PASSWORD, lab=lab, decisive=False)
+                host.change(path, replace(file, content=file.content.replace(placeholder, password)), filled)
 
 
 def password_of(stack: Stack, user: str) -> str:

@@ -73,11 +73,14 @@ class Authority:
             user: The certificate's common name.
         """
         issued = self._ca.issue_cert(*names, common_name=user, not_after=expires)
-        return issued.private_key_pem.bytes() + self._with_addresses_as_names(
-            issued.cert_chain_pems[0].bytes()
-        )
+        return issued.private_key_pem.bytes() + self._reissued(issued.cert_chain_pems[0].bytes())
 
-    def _with_addresses_as_names(self, pem: bytes) -> bytes:
+    def with_expiry(self, pem: bytes, expires: datetime) -> bytes:
+        """Return the CA's certificate, or a result of ``issue``, with the same key and another expiry."""
+        key, begin, certificate = pem.partition(b"-----BEGIN CERTIFICATE-----")
+        return key + self._reissued(begin + certificate, expires)
+
+    def _reissued(self, pem: bytes, expires: datetime | None = None) -> bytes:
         """Reissue a certificate with its IP addresses also listed as DNS names.
 
         Before version 15, libpq ignores subject alternative names of the IP address type.
@@ -87,9 +90,10 @@ class Authority:
         from cryptography.hazmat.primitives.asymmetric import ec
 
         old = x509.load_pem_x509_certificate(pem)
+        end = expires or old.not_valid_after_utc
         new = x509.CertificateBuilder(
             old.issuer, old.subject, old.public_key(), old.serial_number,
-            old.not_valid_before_utc.replace(tzinfo=None), old.not_valid_after_utc.replace(tzinfo=None),
+            min(old.not_valid_before_utc, end).replace(tzinfo=None), end.replace(tzinfo=None),
         )  # fmt: skip
         for extension in old.extensions:
             value = extension.value

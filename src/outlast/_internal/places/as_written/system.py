@@ -510,6 +510,7 @@ def _supply_passwords(
         known[spec.user] = password
     credentials.choose(lab.folder, known)
     made = credentials.generate(lab.folder, (*known, *roles, spec.user))
+    added = list(login_differences(spec, stack))
     for pooler, path in list(files_lacking_workload(spec, stack)):
         form = '"{}" "{}"' if pooler.program == "pgbouncer" else "{}:TEXT{}"
         others = [
@@ -517,7 +518,6 @@ def _supply_passwords(
             for line in pooler.host.text(path).splitlines()
             if not line.startswith((f'"{spec.user}"', f"{spec.user}:"))
         ]
-        pooler.host.files[path] = HostFile(
-            "\n".join([*others, form.format(spec.user, made.password(spec.user)), ""]).encode()
-        )
+        text = "\n".join([*others, form.format(spec.user, made.password(spec.user)), ""])
+        pooler.host.change(path, HostFile(text.encode()), *added)
     return made

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
+from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.deployment.formats.etcd import with_options
 from outlast._internal.deployment.hosts import HostFile, Stack
 from outlast._internal.deployment.model.deployment import Deployment
@@ -25,6 +26,7 @@ def start_as_new(stack: Stack) -> None:
         peers = [f"{name}={url}" for name, urls in latest.peers.items() for url in urls]
         values["initial-cluster"] = ",".join(peers)
     outdated: dict[str, dict[str, str]] = {}
+    reasons: dict[str, list[LabDifference]] = {}
     for member in members:
         for option, value in values.items():
             at = member[option]
@@ -36,11 +38,11 @@ def start_as_new(stack: Stack) -> None:
                     else "initial-cluster is out of date"
                 )
                 lab = "the lab's members have no data yet, so they start as new"
-                stack.differ(at.file, yours, lab, decisive=False)
+                reasons.setdefault(at.file, []).append(stack.differ(at.file, yours, lab, decisive=False))
     for host in stack.hosts:
         for path, file in list(host.files.items()):
             if file.origin in outdated:
-                host.files[path] = _with_values(file, outdated[file.origin])
+                host.change(path, _with_values(file, outdated[file.origin]), *reasons[file.origin])
 
 
 def _with_values(file: HostFile, values: Mapping[str, str]) -> HostFile:

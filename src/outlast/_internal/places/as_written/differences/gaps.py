@@ -18,6 +18,7 @@ from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.etcd import member_of
+from outlast._internal.deployment.model.host_names import misplaced_entries
 from outlast._internal.deployment.model.keepalived import keepalived_of
 from outlast._internal.deployment.model.pg_auto_failover import GENERATED_FILES
 from outlast._internal.deployment.services import services_of, with_units
@@ -95,9 +96,13 @@ def note_gaps(stack: Stack) -> None:
                 _note_commands(stack, host, file, commands)
                 if file.origin not in parsed:
                     _note_references(stack, host, file, known)
-                host.files[path] = fit_memory(stack, file)
+                fitted, lowered = fit_memory(stack, file)
+                host.change(path, fitted, *lowered)
                 if "consul" in path and path.endswith((".json", ".hcl")):
-                    host.files[path] = _for_old_consul(stack, host.files[path])
+                    _adapt_to_old_consul(stack, host, path)
+        for entry in misplaced_entries(stack, host):
+            if not entry.is_on_known_network(stack):
+                stack.differ(entry.at.file, f"no host is {entry.address}", NO_ANSWER, line=entry.at.line)
         for haproxy in (proxy for proxy in proxies if proxy.service.host.name == host.name):
             note_haproxy_gaps(stack, haproxy, partial(_is_absent, stack, known))
             fit_connections(stack, host, haproxy.sections)
@@ -105,7 +110,7 @@ def note_gaps(stack: Stack) -> None:
     if stack.live_settings and stack.hosts:
         _note_commands(stack, stack.hosts[0], stack.live_settings)
         _note_references(stack, stack.hosts[0], stack.live_settings, known)
-        stack.live_settings = fit_memory(stack, stack.live_settings)
+        stack.live_settings, _ = fit_memory(stack, stack.live_settings)
 
 
 def _note_commands(
@@ -210,20 +215,19 @@ def _exists(host: StackHost, program: str) -> bool:
     return False
 
 
-def _for_old_consul(stack: Stack, file: HostFile) -> HostFile:
-    """Return a configuration file adapted to Consul 1.7, which ``outlast install`` fetches.
+def _adapt_to_old_consul(stack: Stack, host: StackHost, path: str) -> None:
+    """Adapt a configuration file to Consul 1.7, which ``outlast install`` fetches.
 
     That version rejects newer options. ``ui_config`` is replaced by the older ``ui``, and the options in
     ``_NEWER_CONSUL`` are each reported as a difference between the lab and the user's cluster.
     """
     if not is_fetched("consul"):
-        return file
+        return
+    file = host.files[path]
     text = with_switch_instead(file.text, "ui_config", "ui")
     for key in (entry.path[-1] for entry in read_entries(text) if entry.path[-1] in _NEWER_CONSUL):
         stack.differ(file.origin, key, "the lab's Consul 1.7 does not know it; put yours in /usr/local/bin")
-    if text == file.text:
-        return file
-    stack.differ(
-        file.origin, "ui_config", "the lab's Consul 1.7 runs without its web interface", decisive=False
-    )
-    return replace(file, content=text.encode())
+    if text != file.text:
+        lab = "the lab's Consul 1.7 runs without its web interface"
+        switched = stack.differ(file.origin, "ui_config", lab, decisive=False)
+        host.change(path, replace(file, content=text.encode()), switched)

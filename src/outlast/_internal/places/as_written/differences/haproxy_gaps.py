@@ -71,11 +71,10 @@ def fit_connections(stack: Stack, host: StackHost, sections: list[Section]) -> N
         if stated.isdecimal() and float(stated) > most:
             file = host.files[paths[line.at.file]]
             text = set_arguments(line.at, 1, str(most))(file.content.decode("latin-1"))
-            host.files[paths[line.at.file]] = replace(file, content=text.encode("latin-1"))
             yours = "maxconn exceeds this machine's limit on open files"
-            stack.differ(
-                line.at.file, yours, f"the lab lowers it to {most}", line=line.at.line, decisive=False
-            )
+            lab = f"the lab lowers it to {most}"
+            lowered = stack.differ(line.at.file, yours, lab, line=line.at.line, decisive=False)
+            host.change(paths[line.at.file], replace(file, content=text.encode("latin-1")), lowered)
 
 
 def supply_error_pages(stack: Stack, host: StackHost, sections: list[Section]) -> None:

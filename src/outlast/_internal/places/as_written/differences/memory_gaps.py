@@ -10,6 +10,7 @@ from typing import Final
 
 from outlast._internal.base.config.importers.base import Source
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.deployment.commands import without_comments
 from outlast._internal.deployment.formats.conf import is_conf, parse_conf
 from outlast._internal.deployment.formats.conf_units import as_boolean, as_number
@@ -29,15 +30,16 @@ _BLOCKS_PER_MB: Final = 128
 _SHARE_MIN_MB: Final = 128
 
 
-def fit_memory(stack: Stack, file: HostFile) -> HostFile:
-    """Return a file with its memory settings lowered to fit this machine.
+def fit_memory(stack: Stack, file: HostFile) -> tuple[HostFile, list[LabDifference]]:
+    """Return a file with its memory settings lowered to fit this machine, and the differences that describe that.
 
     The hosts share a quarter of the machine's memory. Each buffer setting is capped at a host's share, which is at
     least 128 MB.
     """
     text = file.content.decode(errors="surrogateescape")
     if text.startswith("#!") or not _MENTION.search(text):
-        return file
+        return file, []
+    lowered = []
     memory_mb = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") >> 20
     share_mb = max(_SHARE_MIN_MB, memory_mb // 4 // len(stack.hosts))
     for at in _parameters(Source(file.origin, text)):
@@ -55,8 +57,8 @@ def fit_memory(stack: Stack, file: HostFile) -> HostFile:
         except NotEditableError:
             stack.differ(file.origin, yours, "the lab cannot change it where it is written", line=at.line)
         else:
-            stack.differ(file.origin, yours, lab, line=at.line, decisive=False)
-    return replace(file, content=text.encode(errors="surrogateescape"))
+            lowered.append(stack.differ(file.origin, yours, lab, line=at.line, decisive=False))
+    return replace(file, content=text.encode(errors="surrogateescape")), lowered
 
 
 def _parameters(source: Source) -> list[FileSetting]:

@@ -6,6 +6,7 @@ import posixpath
 import re
 from typing import Final
 
+from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.deployment.commands import code_of
 from outlast._internal.deployment.formats.units import UNIT_DIRECTORIES, enabled_units
 from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
@@ -51,13 +52,12 @@ def leave_out_side_services(stack: Stack) -> None:
         names -= {service.unit.name for service in services if service.program}
         for name in sorted(filter(_SIDE_NAME.fullmatch, names)):
             if not _CHANGES_CLUSTER.search(_text_of(host, _unit_files(host, name))):
-                _replace_unit(host, name)
                 lab = "the lab does not run it, because a failover does not depend on it"
-                stack.differ(host.name, f"{name}.service", lab, decisive=False)
+                _replace_unit(host, name, stack.differ(host.name, f"{name}.service", lab, decisive=False))
         if "confd" in names and _only_lists_servers(host):
-            _replace_unit(host, "confd")
             lab = "the lab lacks it, so HAProxy keeps its list of servers and relies on its health checks"
-            stack.differ(host.name, "confd rewrites haproxy.cfg", lab, decisive=False)
+            left_out = stack.differ(host.name, "confd rewrites haproxy.cfg", lab, decisive=False)
+            _replace_unit(host, "confd", left_out)
         for path in filter(_JOB.fullmatch, host.files):
             stack.differ(
                 host.source(path).file,
@@ -102,11 +102,11 @@ def _text_of(host: StackHost, paths: list[str]) -> str:
     return "\n".join([commands, *(code_of(host.text(path)) for path in scripts)])
 
 
-def _replace_unit(host: StackHost, name: str) -> None:
+def _replace_unit(host: StackHost, name: str, difference: LabDifference) -> None:
     for path in _unit_files(host, name):
         if ".service.d/" in path:
-            del host.files[path]
-    host.files[f"{UNIT_DIRECTORIES[0]}/{name}.service"] = HostFile(_IDLE_UNIT)
+            host.change(path, None, difference)
+    host.change(f"{UNIT_DIRECTORIES[0]}/{name}.service", HostFile(_IDLE_UNIT), difference)
 
 
 def _is_routine(host: StackHost, job: str) -> bool:

@@ -74,6 +74,8 @@ def complete_formation(stack: Stack) -> None:
     if admits_only_superuser(stack):
         lab = "the lab's clients have a role of their own, with the same rules"
         stack.differ(stack.origin, "pg_hba.conf admits only the superuser", lab, decisive=False)
+        for node in deployment.keepers:  # the script that creates the node edits the rules
+            node.service.host.expected.pop(f"{node.pgdata}/pg_hba.conf", None)
     if (at := deployment.formation.overridden_standby_names(deployment.keepers)) is not None:
         yours = "the primary's synchronous_standby_names differs from the formation's"
         stack.differ(at.file, yours, "pg_autoctl sets the formation's value in the lab", line=at.line)

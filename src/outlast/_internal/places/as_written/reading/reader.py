@@ -114,6 +114,8 @@ def read_stack(
             stack.differ(
                 stray.path, "no node seems to use this file", lab, decisive=not chosen.loose.has("patroni")
             )
+    for host in stack.hosts:
+        host.record_files()
     leave_out_side_services(stack)
     mark_unread_files(stack)
     observed.withhold_programs(stack)

@@ -460,7 +460,7 @@ class StackCluster(HostControl, FeaturedServers):
             for name, state in zip(names, states, strict=True)
             if state == archiver.FAILING
         ]
-        self._add_differences(failures)
+        self.add_differences(failures)
         return failures
 
     def _note_unsupported(self) -> None:
@@ -474,7 +474,7 @@ class StackCluster(HostControl, FeaturedServers):
             for name in self.facts["hosts"]
             if (log := self.log_files(name).get(UNSUPPORTED))
         ]
-        self._add_differences(added)
+        self.add_differences(added)
 
     def _note_used_directories(self) -> None:
         supplied = {name: directory_use.load(self.lab.hosts[name].folder) for name in self.facts["hosts"]}
@@ -482,13 +482,14 @@ class StackCluster(HostControl, FeaturedServers):
         for name, directories in supplied.items():
             called = {call.path for call in calls if call.host == name}
             root = hosts.root_of(self.lab, name)
-            self._add_differences(list(directory_use.used_directories(directories, root, called)))
+            self.add_differences(directory_use.used_directories(directories, root, called))
 
     def _last_command(self, log: Path) -> str:
         command = end_of(log).decode().splitlines()[-1].split(" ", 2)[-1]
         return hide(command, self.script_secrets())
 
-    def _add_differences(self, added: list[LabDifference]) -> None:
+    def add_differences(self, added: Iterable[LabDifference]) -> None:
+        """Record differences that only a running lab shows, for this run and later ones."""
         self._set_differences((*added, *self.spec.differences))
 
     def _set_differences(self, differences: Iterable[LabDifference]) -> None:

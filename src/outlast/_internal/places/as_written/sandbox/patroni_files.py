@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.deployment.formats.units import STOPPED
 from outlast._internal.deployment.hosts import DATA_FILES, LIVE_SETTINGS, Stack, StackHost
 from outlast._internal.deployment.model.patroni import local_config
@@ -49,7 +50,7 @@ def hold_back(stack: Stack) -> None:
         data = host_facts(host)["data"].rstrip("/")
         if data:
             for path in host.matching(f"{data}/*"):
-                host.files[DATA_FILES + path.removeprefix(data)] = host.files.pop(path)
+                host.move(path, DATA_FILES + path.removeprefix(data))
         in_data = [directory for directory in included_directories(host) if directory.startswith(DATA_FILES)]
         for directory in in_data:
             host.supply(f"{directory}/.keep", "")
@@ -69,9 +70,15 @@ def _set_configuration_aside(host: StackHost, directory: str) -> None:
     """Move aside the files that pg_createcluster writes, because it refuses an existing configuration."""
     host.supply("/etc/postgresql-common/createcluster.conf", "add_include_dir = 'conf.d'\n")
     # Keep the user's postgresql.conf as postgresql.base.conf, which is what Patroni would rename it to.
-    main = host.files.pop(f"{directory}/postgresql.conf", None)
-    if main and "postgresql.base.conf" not in main.text:
-        host.files.setdefault(f"{directory}/postgresql.base.conf", main)
+    main, base = f"{directory}/postgresql.conf", f"{directory}/postgresql.base.conf"
+    if main in host.files:
+        is_patronis = base in host.files or "postgresql.base.conf" in host.text(main)
+        if is_patronis:
+            lab = "Patroni writes it again in the lab"
+            origin = host.source(main).file
+            host.change(main, None, LabDifference(file=origin, yours=main, lab=lab, decisive=False))
+        else:
+            host.move(main, base)
     for name in _CREATED:
-        if file := host.files.pop(f"{directory}/{name}", None):
-            host.files[f"{CONFIG_FILES}/{name}"] = file
+        if f"{directory}/{name}" in host.files:
+            host.move(f"{directory}/{name}", f"{CONFIG_FILES}/{name}")

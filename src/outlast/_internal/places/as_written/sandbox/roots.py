@@ -7,12 +7,16 @@ import json
 import os
 import re
 from collections.abc import Mapping
+from datetime import UTC, datetime
 from pathlib import Path, PurePosixPath
 from typing import Final
 
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.base.private_files import write_private
+from outlast._internal.deployment.formats.certificates import expiry_of
 from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
+from outlast._internal.deployment.model.host_names import HOSTS_FILE, host_entries
 from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
 from outlast._internal.deployment.services import services_of
 from outlast._internal.deployment.stack.facts import (
@@ -50,6 +54,8 @@ _TLS_KEY: Final = re.compile(r"(?i)(cert|crt|key|(?<![a-z])ca)[_-]?(file)?$")
 _AUTHORITY_KEY: Final = re.compile(r"(?i)(?<![a-z])ca|rootcert")
 _PACKAGE_FILES: Final = ("/etc/ssl/openssl.cnf", "/etc/keepalived/keepalived.config-opts")
 """Debian 13's openssl and keepalived exit without these files, although they need nothing in them."""
+_SSH_CONFIG: Final = "/etc/ssh/ssh_config"
+_ANY_HOST_KEY: Final = "StrictHostKeyChecking no\nUserKnownHostsFile /dev/null\nLogLevel ERROR\n"
 _SSHD: Final = """\
 HostKey /etc/outlast/ssh-host-key
 PidFile none
@@ -80,7 +86,8 @@ def tls_paths(host: StackHost) -> dict[str, bool]:
 def supply_certificates(host: StackHost, stack: Stack, authority: Authority) -> None:
     """Put the lab's certificates at the paths in a host's configuration.
 
-    The host's certificate is valid for its own names and for the virtual IP addresses.
+    The host's certificate is valid for its own names and for the virtual IP addresses. If a certificate among the
+    user's files has expired, so has its stand-in.
     """
     others = {
         str(interface.ip) for other in stack.hosts if other is not host for interface in other.addresses
@@ -94,7 +101,29 @@ def supply_certificates(host: StackHost, stack: Stack, authority: Authority) -> 
     ]
     pem = authority.issue(host.address, "localhost", "127.0.0.1", *names, *authority.aliases)
     for path, is_authority in tls_paths(host).items():
-        host.files[path] = HostFile(authority.certificate if is_authority else pem)
+        stand_in, lab = authority.certificate if is_authority else pem, "the lab uses a valid one of its own"
+        expiry = (
+            expiry_of(host.files[path].content, is_authority=is_authority) if path in host.files else None
+        )
+        if expiry and expiry < datetime.now(UTC):
+            stand_in, lab = authority.with_expiry(stand_in, expiry), "the lab uses an expired one of its own"
+        host.change(path, HostFile(stand_in), _replaced(host, path, "a certificate or key", lab))
+
+
+def _replaced(host: StackHost, path: str, yours: str, lab: str) -> LabDifference:
+    return LabDifference(file=host.origin_of(path), yours=yours, lab=lab, decisive=False)
+
+
+def _supply_names(host: StackHost, stack: Stack) -> None:
+    """Add to /etc/hosts the names that DNS would resolve. In production too, a name in that file beats DNS."""
+    own = host.text(HOSTS_FILE)
+    listed = {entry.name for entry in host_entries(host)}
+    names = {"localhost": "127.0.0.1"} | {other.name: other.address for other in stack.hosts} | stack.names
+    if added := [f"{address} {name}" for name, address in names.items() if name.lower() not in listed]:
+        difference = _replaced(
+            host, HOSTS_FILE, HOSTS_FILE, "the lab has no DNS, and adds the names that it lacks"
+        )
+        host.change(HOSTS_FILE, HostFile("\n".join([own, *added, ""]).encode()), difference)
 
 
 def supply_system(host: StackHost, stack: Stack, links: Mapping[str, str]) -> None:
@@ -116,24 +145,20 @@ def supply_system(host: StackHost, stack: Stack, links: Mapping[str, str]) -> No
         AutoctlNode.of(service) for service in services_of(host) if service.program == "pg_autoctl"
     ]
     homes |= {node.service.unit.get("User", "postgres"): home_of(node) for node in autoctl_nodes}
-    names = {other.name: other.address for other in stack.hosts} | stack.names
     own = {
         "/etc/passwd": [f"{name}:x:{ids[name]}:{ids[name]}::{homes[name]}:/bin/bash" for name in users],
         "/etc/group": [f"{name}:x:{ids[name]}:" for name in users],
         "/etc/outlast/ssh-passwd": [f"{name}::{ids[SSH_USER]}:{ids[SSH_USER]}::/:/bin/sh" for name in users],
         "/etc/nsswitch.conf": [f"{table}: files" for table in ("passwd", "group", "hosts")],
-        "/etc/ssh/ssh_config": ["StrictHostKeyChecking no", "UserKnownHostsFile /dev/null", "LogLevel ERROR"],
-        # Lookups do not use DNS, so list the host names here. The user's own entries come first, because in
-        # production /etc/hosts takes precedence over DNS.
-        "/etc/hosts": [
-            host.text("/etc/hosts"),
-            "127.0.0.1 localhost",
-            *(f"{address} {name}" for name, address in names.items()),
-        ],
     }
     if locate("sshd"):
         own |= {"/etc/outlast/sshd_config": [_SSHD], "/etc/systemd/system/ssh.service": [_SSH_UNIT]}
-    host.files |= {path: HostFile("\n".join([*lines, ""]).encode()) for path, lines in own.items()}
+    for path, lines in own.items():
+        difference = _replaced(host, path, path, "the lab uses its own")
+        host.change(path, HostFile("\n".join([*lines, ""]).encode()), difference)
+    unchecked = _replaced(host, _SSH_CONFIG, _SSH_CONFIG, "the lab turns off the check of host keys")
+    host.change(_SSH_CONFIG, HostFile((_ANY_HOST_KEY + host.text(_SSH_CONFIG)).encode()), unchecked)
+    _supply_names(host, stack)
     host.supply("/etc/hostname", f"{host.name}\n")
     for path in _PACKAGE_FILES:
         host.supply(path, "# supplied by the lab\n")

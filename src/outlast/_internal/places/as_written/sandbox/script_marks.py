@@ -18,6 +18,7 @@ from pathlib import PurePosixPath
 from typing import Final
 
 from outlast._internal.base.documents import Documented
+from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.deployment.formats.shell import (
     ShellStatement,
     ShellSyntaxError,
@@ -105,7 +106,9 @@ def mark_scripts(host: StackHost) -> list[MarkedScript]:
         )
         marked = marked_text(script, descriptor)
         if marked != text and text.encode() == file.content:
-            host.files[path] = replace(file, content=marked.encode())
+            lab = "the lab's copies report each command that they run"
+            traced = LabDifference(file=file.origin, yours="your shell scripts", lab=lab, decisive=False)
+            host.change(path, replace(file, content=marked.encode()), traced)
             scripts.append(script)
     if scripts:
         host.supply(TRACED, "# supplied by the lab\n")

@@ -113,7 +113,7 @@ def leave_out_old_pgpool_settings(service: HostService, label: str) -> Iterator[
     for key in list(_conf_keys(service)):
         is_mode = key.name.endswith("_mode")
         if is_outdated.get(key.name) and key.name in settings and not (is_mixed and is_mode):
-            yield replace(_leave_out(service, key, label), decisive=is_mixed or is_mode)
+            yield _leave_out(service, key, label, is_decisive=is_mixed or is_mode)
 
 
 def leave_out_foreign_parameters(stack: Stack, major: int) -> Iterator[LabDifference]:
@@ -136,18 +136,24 @@ def leave_out_foreign_parameters(stack: Stack, major: int) -> Iterator[LabDiffer
                 yield _leave_out(service, key, f"PostgreSQL {major}")
 
 
-def _leave_out(service: HostService, key: _StatedKey, label: str) -> LabDifference:
-    files = service.host.files
-    lines = files[key.path].content.decode("latin-1").split("\n")
-    lines[key.line - 1] = without_option(lines[key.line - 1], key.name) if key.is_option else ""
-    files[key.path] = replace(files[key.path], content="\n".join(lines).encode("latin-1"))
-    return LabDifference(
+def _leave_out(
+    service: HostService, key: _StatedKey, label: str, *, is_decisive: bool | None = None
+) -> LabDifference:
+    """Remove a setting. By default, that is decisive unless the setting is known to be harmless."""
+    if is_decisive is None:
+        is_decisive = not re.fullmatch(_HARMLESS[service.program], key.name)
+    difference = LabDifference(
         file=service.host.source(key.path).file,
         line=key.line,
         yours=key.name,
         lab=f"the lab's {label} does not know it, and runs without it",
-        decisive=not re.fullmatch(_HARMLESS[service.program], key.name),
+        decisive=is_decisive,
     )
+    lines = _text(service, key.path).split("\n")
+    lines[key.line - 1] = without_option(lines[key.line - 1], key.name) if key.is_option else ""
+    shortened = replace(service.host.files[key.path], content="\n".join(lines).encode("latin-1"))
+    service.host.change(key.path, shortened, difference)
+    return difference
 
 
 def _text(service: HostService, path: str) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from typing import Final
 
@@ -112,21 +112,17 @@ def substitute_features(stack: Stack, postgres: PostgresInstall) -> Iterator[Lab
     Yield a description of the change for each feature and file.
     """
     for feature in (feature for feature in lacking_features(stack, postgres) if feature.substitute):
-        changed = []
+        lab = f"the lab's PostgreSQL {postgres.version} lacks it, and uses {feature.substitute}"
+        describe = partial(LabDifference, yours=feature.name, lab=lab, decisive=False)
         for host in stack.hosts:
             for path, file in host.files.items():
-                host.files[path] = _substituted(file, feature)
-                changed += [file] if host.files[path] != file else []
-        if live := stack.live_settings:
-            stack.live_settings = _substituted(live, feature)
-            changed += [live] if stack.live_settings != live else []
-        for file in changed:
-            yield LabDifference(
-                file=file.origin or stack.origin,
-                yours=feature.name,
-                lab=f"the lab's PostgreSQL {postgres.version} lacks it, and uses {feature.substitute}",
-                decisive=False,
-            )
+                if (changed := _substituted(file, feature)) != file:
+                    difference = describe(file=file.origin or stack.origin)
+                    host.change(path, changed, difference)
+                    yield difference
+        if (live := stack.live_settings) and (changed := _substituted(live, feature)) != live:
+            stack.live_settings = changed
+            yield describe(file=live.origin or stack.origin)
 
 
 def _substituted(file: HostFile, feature: BuildFeature) -> HostFile:

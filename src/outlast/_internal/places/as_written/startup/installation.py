@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import math
 import re
 import time
@@ -39,6 +40,7 @@ from outlast._internal.places.as_written.running.cluster import StackCluster
 from outlast._internal.places.as_written.sandbox import hosts
 from outlast._internal.places.as_written.sandbox.patroni_files import config_directory
 from outlast._internal.places.as_written.software.patroni_builds import INSTALLING, RAFT_VOTER
+from outlast._internal.places.as_written.startup.comparison import FileWatch, setting_differences
 from outlast._internal.places.as_written.startup.file_checks import objection
 from outlast._internal.places.as_written.startup.initdb_copy import sharing_initdb
 from outlast._internal.places.as_written.startup.named_objects import add_named_databases
@@ -105,6 +107,7 @@ class Installation:
         self._nodes = [host for host in stack.hosts if cluster.facts["hosts"][host.name]["port"]]
         self._services = {host.name: services_of(host) for host in stack.hosts}
         self._patroni = Deployment.of(stack).patroni
+        self._files = FileWatch(cluster, stack)
         self._ask_dcs_at_s = self._ask_leader_at_s = math.inf
 
     async def run(self) -> None:
@@ -212,8 +215,19 @@ class Installation:
         await self._wait_for_entry()
         for host in everyone:
             (hosts.root_of(self._lab, host.name) / INSTALLING.lstrip("/")).unlink(missing_ok=True)
+        await self._note_differences()
         for failure in await cluster.note_failing_archivers():
             self._progress(f"{failure.file}: {failure.yours}: {failure.lab}")
+
+    async def _note_differences(self) -> None:
+        """Report the recorded changes to the user's files, and whatever else differs from them now."""
+        recorded = [difference for host in self._stack.hosts for difference in host.changes]
+        observed = [*self._files.differences(), *await setting_differences(self._cluster, self._stack)]
+        self._cluster.add_differences(
+            difference
+            for difference in (*observed, *recorded)
+            if difference not in self._cluster.spec.differences
+        )
 
     async def _start_primary(self, first: StackHost) -> None:
         """Start the first node, and wait until it is the primary.
@@ -270,10 +284,12 @@ class Installation:
     async def _command(
         self, host: StackHost, file: str, *argv: str, stdin: bytes = b"", user: str = "postgres"
     ) -> None:
+        runs_own_programs = argv[0] in ("systemctl", "patronictl") or file == host.origin_of(FIRST_BOOT)
         try:
-            done = await hosts.run_on(
-                self._lab.hosts[host.name], *argv, user=user, timeout_s=STEP_S, stdin=stdin
-            )
+            with contextlib.nullcontext() if runs_own_programs else self._files.lab_command(host):
+                done = await hosts.run_on(
+                    self._lab.hosts[host.name], *argv, user=user, timeout_s=STEP_S, stdin=stdin
+                )
         except TimeoutError as error:
             raise ClusterError(f"{file}: {error}{self._logs.errors(self._nodes)}") from error
         if done.code:

@@ -1,0 +1,47 @@
+"""A started lab has no change that is not recorded, and a run lists the help that it got."""
+
+import json
+import shutil
+
+import pytest
+from checkout import CHECKOUT
+from program import outlast
+from skips import needs
+
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(400)]
+CLUSTERS = CHECKOUT / "benchmarks/detection_corpus/clusters"
+
+
+def decisive_differences(tmp_path, cluster, command="true"):
+    step = {"at": 1, "action": "command", "on": "db2", "params": {"run": command}}
+    drill = {"workload": {"append": {"clients": 1, "rate": 5}}, "timeline": [step], "duration": 4}
+    (tmp_path / "drill.json").write_text(json.dumps(drill))
+    done = outlast("drill", str(tmp_path / "drill.json"), "--system", str(cluster), "--json", timeout_s=350)
+    assert done.out, done.err
+    return {entry["yours"] for entry in json.loads(done.out)["differences"] if entry["decisive"]}
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        pytest.param("patroni", marks=needs("ip", "haproxy", "keepalived", "pgbouncer")),
+        pytest.param("pgpool", marks=needs("ip", "pgpool", "sshd")),
+    ],
+)
+def test_a_lab_has_no_unrecorded_change(tmp_path, name):
+    assert decisive_differences(tmp_path, CLUSTERS / name) == set()
+
+
+@needs("ip", "repmgr", "pgbouncer", "sshd")
+def test_a_setting_that_the_start_lost_and_a_directory_that_a_hook_used_are_decisive(tmp_path):
+    prod = shutil.copytree(CLUSTERS / "repmgr", tmp_path / "prod")
+    data = prod / "db2/var/lib/postgresql/15/main"
+    data.mkdir(parents=True, exist_ok=True)
+    (data / "postgresql.auto.conf").write_text("primary_conninfo = 'host=db1 application_name=typo'\n")
+    for script in prod.glob("db?/etc/first-boot.sh"):
+        script.unlink()
+    (prod / "db2/etc/repmgr/hook.sh").write_text("#!/bin/sh\nset -e\ndate > /var/backups/repmgr/at\n")
+    with (prod / "db2/etc/repmgr.conf").open("a") as configuration:
+        configuration.write("child_nodes_disconnect_command='/etc/repmgr/hook.sh'\n")
+    found = decisive_differences(tmp_path, prod, "/etc/repmgr/hook.sh")
+    assert found == {"primary_conninfo", "your files lack /var/backups/repmgr"}
