@@ -38,6 +38,7 @@ ROLE = {
 }
 PLAYBOOK = ROLE | {"site.yml": "- hosts: pg_nodes\n  roles: [cluster]\n", "production": INVENTORY}
 COLLECT = "outlast collect pg1.example.org pg2.example.org ssh://ops@198.51.100.9:2200 --sudo --out collected"
+RENDER = "outlast assess site.yml -i ./production"
 ANY_HOST = "outlast collect HOST --sudo --out collected"
 AUTOBASE = "[etcd_cluster]\ne1\n[master]\npg1\n[replica]\npg2\n[postgres_cluster:children]\nmaster\nreplica\n"
 PIGSTY = """\
@@ -84,7 +85,7 @@ REVIEW = " | outlast assess - --review-only"
 ATTACH = "outlast attach {} --name running && outlast assess running"
 
 CASES = {
-    "playbook": (PLAYBOOK, "ansible", COLLECT),
+    "playbook": (PLAYBOOK, "playbook", RENDER),
     "login as root": (
         ROLE | {"hosts": "[db]\npg1 ansible_user=root\n"},
         "ansible",
@@ -259,7 +260,7 @@ async def test_outlast_accepts_the_commands_that_it_prints(files):
         calls = parsed_by_outlast(item.next_step.command)
         assert calls
         for _, *arguments in calls:
-            if arguments[0] in files and "--review-only" not in arguments:
+            if arguments[0] in files and {"--review-only", "-i"}.isdisjoint(arguments):
                 assert (await read_assessed(arguments, ImportOptions())).spec.system == "patroni"
 
 
@@ -268,7 +269,7 @@ def test_the_command_for_vagrant_collects_every_machine(tmp_path):
         "production": "[pg_nodes]\npg1 ansible_host=127.0.0.1 ansible_port=2201\n",
         "my vms/Vagrantfile": "#\n",
     }
-    command = described(PLAYBOOK | local)[0].next_step.command
+    command = described(PLAYBOOK | local)[1].next_step.command
     programs = {
         "vagrant": '#!/bin/sh\ntest -f "$VAGRANT_CWD/Vagrantfile" && printf "Host a\\n  HostName x\\nHost b\\n"\n',
         "outlast": '#!/bin/sh\necho "$@"\n',
@@ -288,19 +289,23 @@ def test_the_command_for_vagrant_collects_every_machine(tmp_path):
 def test_every_command_refuses_a_playbook_with_the_same_next_step(command, source):
     write(Path(), PLAYBOOK)
     done = outlast_in_process(*command.split(), source)
-    assert (done.code, done.err.splitlines()[-1].strip()) == (64, COLLECT)
+    assert (done.code, done.err.splitlines()[-1].strip()) == (64, RENDER if source == "site.yml" else COLLECT)
     assert "s3cret" not in done.err
 
 
-@pytest.mark.parametrize(
-    "case", ["playbook", "script", "terraform", "nix", "compose that cannot be translated"]
-)
+@pytest.mark.parametrize("case", ["role", "script", "terraform", "nix", "compose that cannot be translated"])
 def test_a_refusal_first_offers_to_test_what_the_deployer_builds(case):
     write(Path(), CASES[case][0])
     done = outlast_in_process("assess", ".")
     command = next(line for line in done.err.splitlines() if line.startswith("  "))
     expected = ["--compose", "compose.yml"] if "compose" in case else ["staging", "--in-place"]
     assert (done.code, parsed_by_outlast(command)[-1]) == (64, ["assess", *expected])
+
+
+def test_the_root_of_an_ansible_project_first_gets_the_command_that_renders_it():
+    write(Path(), PLAYBOOK | {"remove.yml": "- hosts: pg_nodes\n"})
+    done = outlast_in_process("assess", ".")
+    assert next(line for line in done.err.splitlines() if line.startswith("  ")).strip() == RENDER
 
 
 def test_a_compose_file_is_described_with_the_scripts_that_it_builds_in():
@@ -320,13 +325,13 @@ def test_each_inventory_gets_a_command_and_no_directory_is_overwritten():
     Path("collected").mkdir()
     found = described(PLAYBOOK | {"staging": "[db]\ntest1\n", "hosts.example.ini": "[db]\nsample\n"})
     commands = [item.next_step.command for item in found]
-    assert commands == [f"{COLLECT}-2", "outlast collect test1 --sudo --out collected-2"]
+    assert commands == [RENDER, f"{COLLECT}-2", "outlast collect test1 --sudo --out collected-2"]
 
 
 @pytest.mark.parametrize("host", ["-oProxyCommand=x", "'$(reboot)'", "{{host}}", "localhost"])
 def test_a_host_that_is_not_a_name_stays_out_of_the_command(host):
     found = described(PLAYBOOK | {"production": f"[db]\npg1 ansible_host={host}\n"})
-    assert found[0].next_step.command == ANY_HOST
+    assert found[1].next_step.command == ANY_HOST
 
 
 def test_an_importer_keeps_its_message_about_its_own_file():
@@ -385,7 +390,7 @@ def test_a_playbook_beside_a_cluster_is_one_note_with_an_unbroken_command():
     assert (note.severity, note.file) == ("note", "reports/roles/cluster/templates/node.yml.j2")
     done = outlast_in_process("assess", ".", "--review-only")
     assert done.code == 0
-    assert COLLECT in map(str.strip, done.out.splitlines())
+    assert RENDER in map(str.strip, done.out.splitlines())
 
 
 @pytest.mark.parametrize(

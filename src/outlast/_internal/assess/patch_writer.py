@@ -11,6 +11,8 @@ from typing import Final
 from outlast._internal.assess.cases import setting_texts
 from outlast._internal.assess.repair.naming import name_changed_lines
 from outlast._internal.assess.trials import Settings
+from outlast._internal.base.wording import joined
+from outlast._internal.deployment.templates import FOR_RENDERED_FILES, is_rendered, template_of
 from outlast._internal.results.history.assessment import (
     AssessedFinding,
     Assessment,
@@ -67,7 +69,9 @@ class PatchWriter:
             patch := "".join(change.diff for change in assessment.recommendation.changes)
         ):
             return assessment
-        file.write_bytes(patch.encode())
+        notes = [step for change in assessment.recommendation.changes for step in change.steps]
+        heading = "".join(f"{note}\n\n" for note in notes if note.startswith(FOR_RENDERED_FILES))
+        file.write_bytes((heading + patch).encode())
         return replace(assessment, patch_file=str(file))
 
     def _with_changes(self, remedy: TriedRemedy | None, *, only_cached: bool) -> TriedRemedy | None:
@@ -75,5 +79,17 @@ class PatchWriter:
             return None
         settings = {**remedy.settings, **(CORRECTIONS if remedy.corrects_review else {})}
         if (key := setting_texts(settings)) not in self._known and not only_cached:
-            self._known[key] = self._changes(settings)
+            self._known[key] = _naming_templates(self._changes(settings))
         return replace(remedy, changes=self._known.get(key, ()))
+
+
+def _naming_templates(changes: tuple[ConfigChange, ...]) -> tuple[ConfigChange, ...]:
+    """Return the changes, with a first step that names the templates if their files were rendered."""
+    edited = [change.file for change in changes if change.diff]
+    if not any(map(is_rendered, edited)):
+        return changes
+    templates = list(
+        dict.fromkeys(template_of(file) or f"a new task for {Path(file).name}" for file in edited)
+    )
+    step = f"{FOR_RENDERED_FILES} Make the same change in {joined(templates)}, or in your variables."
+    return (replace(changes[0], steps=(step, *changes[0].steps)), *changes[1:])

@@ -9,6 +9,7 @@ from typing import Final
 from outlast._internal.base.secrets import hide
 from outlast._internal.base.secrets.names import is_password_file
 from outlast._internal.base.secrets.variables import defined_secrets
+from outlast._internal.deployment.templates import naming_template
 from outlast._internal.postgres.editing.diff import CONTEXT_LINES, hidden_lines
 from outlast._internal.results.history.assessment import Assessment
 from outlast._internal.results.history.diagnosis import SuspectLine
@@ -21,9 +22,14 @@ def add_context(assessment: Assessment) -> Assessment:
     """Return the assessment with the context of each suspect whose file can be shown."""
     findings = []
     for finding in assessment.findings:
-        suspects = tuple(replace(suspect, context=_read_context(suspect)) for suspect in finding.suspects)
+        suspects = tuple(map(_with_context, finding.suspects))
         findings.append(replace(finding, suspects=suspects))
     return replace(assessment, findings=tuple(findings))
+
+
+def _with_context(suspect: SuspectLine) -> SuspectLine:
+    reason = naming_template(suspect.reason, suspect.file)
+    return replace(suspect, reason=reason, context=_read_context(suspect))
 
 
 def _read_context(suspect: SuspectLine) -> tuple[tuple[int, str], ...]:

@@ -10,6 +10,7 @@ from outlast._internal.deployment.backup_directory import CHECK_FIRST
 from outlast._internal.deployment.formats.settings import Edit, FileSetting
 from outlast._internal.deployment.formats.unknown import is_known, skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.templates import naming_template
 from outlast._internal.results.history.review import SERVES, ReviewItem
 from outlast._internal.review.catalog import all_checks
 from outlast._internal.review.entries import entries_defined_at
@@ -101,7 +102,7 @@ def item_of(rule: ReviewRule, problem: Problem, deployment: Deployment) -> Revie
         file=at.file,
         line=at.line,
         severity="warning" if rule.severity == "error" and not is_certain else rule.severity,
-        summary=rule.summary.format(**words),
+        summary=naming_template(rule.summary.format(**words), at.file),
         consequence=rule.consequence.format(**words),
         correction=" ".join(filter(None, steps)),
         cost=rule.cost.format(**words),

@@ -14,6 +14,7 @@ from outlast._internal.assess.report.labels import FINDING_TITLES
 from outlast._internal.assess.report.recovery import RecoveryCell
 from outlast._internal.assess.report.setbacks import setbacks
 from outlast._internal.assess.report.wording import assignments, count, seconds
+from outlast._internal.deployment.templates import FOR_RENDERED_FILES
 from outlast._internal.results.history.assessment import Assessment, FindingKind, TestedFailure, TriedRemedy
 from outlast._internal.results.history.review import REVIEW_KEY
 
@@ -100,11 +101,15 @@ def only_with_fix(assessment: Assessment) -> list[TestedFailure]:
 def apply_command(assessment: Assessment) -> str:
     """Return the command that applies the patch, or "" if there is none.
 
-    The result is also "" if the failures were injected into the user's own cluster, where no fix can be tried.
+    The result is also "" if the failures were injected into the user's own cluster, where no fix can be tried,
+    or if the patch is for rendered files.
 
     The command needs ``--unidiff-zero``, because a hunk next to a password has no context lines.
     """
     if not assessment.patch_file or assessment.in_place:
+        return ""
+    changes = assessment.recommendation.changes if assessment.recommendation else ()
+    if any(step.startswith(FOR_RENDERED_FILES) for change in changes for step in change.steps):
         return ""
     # The container stores runs in the mounted directory, which has another path on the user's machine.
     path = re.sub(r"^/project/(?=\.outlast/)", "", assessment.patch_file)

@@ -70,7 +70,7 @@ class Doubts:
     def _find_read_files(self) -> set[tuple[str, str]]:
         """Return the files that a service reads, or would read if a task had written them."""
         stack = copy.deepcopy(self._stack)
-        hosts = dict(zip(self._hosts, stack.hosts, strict=True))
+        hosts = dict(zip(self._hosts, stack.hosts, strict=False))  # a supplied DCS comes last
         read = set()
         for (name, path), doubts in self._by_file.items():
             if doubts and path not in hosts[name].files and may_be_configuration(path):

@@ -2,17 +2,24 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
 from collections.abc import Iterable
 from ipaddress import IPv4Interface
 from typing import Final
 
+from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.commands import code_of
 from outlast._internal.deployment.formats.units import STOPPED
 from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
+from outlast._internal.deployment.loose.files import LooseFile
+from outlast._internal.deployment.loose.site import LooseSite, remote
+from outlast._internal.deployment.loose.stores import place_store
+from outlast._internal.deployment.model.patroni import local_config
 from outlast._internal.deployment.red_hat import red_hat_hosts
 from outlast._internal.deployment.services import (
     SERVER_OWNERS,
+    STORES,
     canonical_program,
     configured_services,
     list_units,
@@ -58,6 +65,8 @@ class RenderedHosts:
             self._name(host, described[name], text)
         self._complete_servers()
         self._choose_devices()
+        with contextlib.suppress(ConfigError):  # the review reports a file that cannot be read
+            self._supply_store()
 
     def _host(self, described: Event) -> StackHost:
         name = re.sub(r"[^A-Za-z0-9_.-]|^[_.-]", "x", described.names[0])
@@ -131,6 +140,27 @@ class RenderedHosts:
                         host.files[path] = HostFile(packaged_text(path).encode(), f"{host.name}{path}")
                         lab = "the lab supplies one like Debian's"
                         self.stack.differ(self.stack.origin, f"no task writes {path}", lab, decisive=False)
+
+    def _supply_store(self) -> None:
+        """Add Patroni's DCS, as for loose files, if it is on machines that the playbook does not configure."""
+        complete = with_units(self.stack)
+        nodes = running(complete, "patroni")
+        if not nodes or running(complete, *STORES):
+            return
+        names = [endpoint.host for node in nodes for endpoint in local_config(node).dcs_endpoints]
+        own = {str(address.ip) for host in self.stack.hosts for address in host.addresses}
+        if (
+            not names
+            or remote(names) != list(dict.fromkeys(names))
+            or own & set(map(self.stack.address_of, names))
+        ):
+            return
+        files = [
+            LooseFile(HostFile(node.host.text(node.config).encode(), self.stack.origin)) for node in nodes
+        ]
+        place_store(
+            LooseSite(self.stack, files), [(node.host, file) for node, file in zip(nodes, files, strict=True)]
+        )
 
     def _choose_devices(self) -> None:
         for service in running(with_units(self.stack), "keepalived", "vip-manager", "pgpool"):

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
 from typing import Final
 
 from outlast._internal.base.config.importers.base import Source
@@ -18,6 +20,7 @@ from outlast._internal.review.unreviewable.repository import (
 )
 from outlast._internal.review.unreviewable.steps import (
     TRIALS_MAX,
+    argument,
     collect_step,
     translation_step,
     vagrant_step,
@@ -41,6 +44,9 @@ _SERVER_GROUP: Final = re.compile(
 )
 _OTHER_GROUP: Final = re.compile(
     r"backrest|backup|barman|admin|monitor|exporter|mysql|maria|mongo|redis|k8s|kube"
+)
+_OTHER_PLAYBOOK: Final = re.compile(
+    r"remove|destroy|clean|uninstall|up(grade|date)|switchover|failover|restore|test"
 )
 _HOST_NAME: Final = re.compile(r"(?!localhost$|127\.)\w[\w.-]*", re.ASCII)
 _USER_NAME: Final = re.compile(r"\w[\w.-]*", re.ASCII)
@@ -69,10 +75,36 @@ def find_ansible(repository: RepositoryFiles, is_workable: IsWorkable | None) ->
     if templates:
         summary += " from templates"
     when = f"after you run ansible-playbook with {main.path}" if main else "after Ansible has deployed them"
-    return [
+    found = [
         Unreviewable("ansible", first.path, summary, step, holds_settings=bool(templates))
         for _, step in _collect_steps(repository, when)
     ]
+    if not playbooks:
+        return found
+    playbook = min(playbooks, key=_rank_of_playbook).path
+    step = _render_step(playbook, repository)
+    return [replace(found[0], kind="playbook", file=playbook, next_step=step), *found]
+
+
+def _render_step(playbook: Path, repository: RepositoryFiles) -> NextStep:
+    """Suggest the command that renders a playbook with the likeliest inventory."""
+    inventories = _in_use(repository.of("inventory"))
+    inventories.sort(key=lambda file: not _ssh_destinations(file, repository))
+    purpose = "to test the files that your own Ansible renders, without reaching any host"
+    if not inventories:
+        purpose += ", with your inventory in place of INVENTORY"
+    inventory = argument(inventories[0].path) if inventories else "INVENTORY"
+    return NextStep(purpose, f"outlast assess {argument(playbook)} -i {inventory}")
+
+
+def _rank_of_playbook(file: RepositoryFile) -> tuple[bool, ...]:
+    name = file.path.stem.lower()
+    return (
+        bool(_OTHER_PLAYBOOK.search(name)),
+        name not in ("site", "main", "playbook"),
+        not re.search("deploy|install|setup|cluster", name),
+        not file.mentions,
+    )
 
 
 def _in_use(files: Sequence[RepositoryFile]) -> list[RepositoryFile]:
