@@ -47,3 +47,15 @@ def test_a_variable_that_a_script_may_change_is_unknown(compose):
     compose.write_text(compose.read_text().removesuffix("shop\n") + "shopp\n")
     compose.with_name("entrypoint.sh").write_text("#!/bin/sh\nexport PATRONI_SCOPE=shop\nexec patroni\n")
     assert scope_findings(compose.parent) == []
+
+
+def test_two_containers_that_share_a_file_must_not_have_the_same_name(compose):
+    for number in "23":
+        compose.with_name(f"db{number}.yml").unlink()
+    service = SERVICE.replace("./db@", "./db1") + "      PATRONI_NAME: db@\n"
+    service += "".join(f"      PATRONI_{part}_CONNECT_ADDRESS: db@:1\n" for part in ("RESTAPI", "POSTGRESQL"))
+    sound = "services:\n" + "".join(service.replace("@", number) for number in "123")
+    for text, lines in ((sound, []), (sound.replace("NAME: db3", "NAME: db2"), [26])):
+        compose.write_text(text)
+        items = review_files([str(compose.parent)])
+        assert [item.line for item in items if item.rule == "duplicate-identity"] == lines

@@ -107,3 +107,23 @@ def test_comments_white_space_and_the_order_of_sections_change_nothing(seed):
     )
     assert (pooler.listen_port, pooler.login_retry_s) == (7000, 2)
     assert pooler.databases["Shop"].options == read(DATABASES).databases["Shop"].options
+
+
+@pytest.mark.parametrize(
+    ("above", "below", "severities"),
+    [
+        ("# The shop\n", "", ["error"]),
+        ('"old" secret\n', "", ["error"]),
+        ('"old" "secret\n', "", ["error"]),
+        ("", "\n# The end\n", ["warning"]),
+        ('; The shop\r\n\n  "a""b" "" # unused\n"c" = "d"\n', "", []),
+        ("{{ users }}\n", "", []),
+    ],
+)
+def test_a_line_that_hides_the_users_below_it_is_an_error(tmp_path, above, below, severities):
+    write_cluster(tmp_path, "by host")
+    users = tmp_path / "db1/etc/pgbouncer/userlist.txt"
+    users.write_text(above + users.read_text() + below)
+    items = [item for item in review_files([str(tmp_path)]) if item.rule == "pgbouncer-auth-file"]
+    assert [item.severity for item in items] == severities
+    assert "secret" not in repr([item.summary for item in items])

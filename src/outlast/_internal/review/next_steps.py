@@ -15,7 +15,12 @@ from outlast._internal.deployment.discovery.files import candidate_files
 from outlast._internal.deployment.discovery.unreviewable import IsWorkable
 from outlast._internal.deployment.discovery.walk import has_hosts, list_files
 from outlast._internal.deployment.loose.files import TRANSLATE
-from outlast._internal.deployment.stack.clusters import UserClusters, find_clusters, holds_own_files
+from outlast._internal.deployment.stack.clusters import (
+    ClusterChoiceError,
+    UserClusters,
+    find_clusters,
+    holds_own_files,
+)
 from outlast._internal.review.unreviewable import Unreviewable, describe, describe_deployments
 from outlast._internal.review.unreviewable.repository import read_repository
 from outlast._internal.review.unreviewable.steps import (
@@ -82,10 +87,11 @@ def instead_of_translating(sources: Sequence[str], is_workable: IsWorkable | Non
 
 def choice_of_cluster(found: UserClusters, is_workable: IsWorkable, *, translate: bool) -> ConfigError:
     """Return the error for several clusters. It recommends the likeliest one that a lab can run."""
+    names = [cluster.name for cluster in found.whole]
     for cluster in found.whole[:_STEPS_MAX]:
         if is_workable(found.arguments, cluster=cluster.name, translate=translate):
-            return found.choice_error(cluster.name, " --translate" if translate else "")
-    return found.choice_error(found.whole[0].name, " --review-only")
+            return found.choice_error(names, cluster.name, " --translate" if translate else "")
+    return found.choice_error(names, names[0], " --review-only")
 
 
 def nothing_to_review(sources: Sequence[str], is_workable: IsWorkable | None = None) -> ConfigError:
@@ -117,7 +123,7 @@ def with_next_steps(
     `is_translating` is true if an importer raised the error. An importer's message is kept if it concerns a main
     input file and that file's format can be imported.
     """
-    if not _is_about_files(error, sources):
+    if isinstance(error, ClusterChoiceError) or not _is_about_files(error, sources):
         return error
     if not holds_own_files(sources):
         return _for_other_files(error, sources, is_workable, is_translating=is_translating)

@@ -9,6 +9,7 @@ from typing import Final
 
 from outlast._internal.assess.attached.tour import step_on_lab, with_attached_names
 from outlast._internal.base.config import DrillSpec, TimelineEntry
+from outlast._internal.base.config.fields import generated_name
 from outlast._internal.base.config.target_lists import split_targets
 from outlast._internal.drill.faults.losses import LOSSES
 from outlast._internal.drill.faults.process.process_signal import MANAGER
@@ -28,8 +29,8 @@ def for_attached(failure: FailureMode, names: Mapping[str, str]) -> FailureMode:
     failure = with_attached_names(failure, names)
     drill = replace(failure.drill, recovery_s=max(failure.drill.recovery_s, _RECOVERY_S))
     for host, name in names.items():
-        if drill.name == f"{host}-power-off":
-            drill = replace(drill, name=f"{name}-power-off", title=drill.title.replace(host, name, 1))
+        if drill.name == _power_off_name(host):
+            drill = replace(drill, name=_power_off_name(name), title=drill.title.replace(host, name, 1))
             break
     if any(entry.params.get("kind") == "replication-only" for entry in drill.timeline):
         # Not every attached cluster can limit a partition to chosen peers. Cutting replication to all peers is
@@ -97,7 +98,7 @@ def is_about_one_host(drill: DrillSpec, entry: TimelineEntry, names: Mapping[str
     """
     host = str(entry.on)
     is_service = entry.params.get("process", MANAGER) != MANAGER
-    return is_service or bool(drill.tour) or drill.name == f"{names.get(host, host)}-power-off"
+    return is_service or bool(drill.tour) or drill.name == _power_off_name(names.get(host, host))
 
 
 def harshness(failure: FailureMode) -> tuple[bool, bool, bool, bool, bool, float]:
@@ -119,3 +120,7 @@ def harshness(failure: FailureMode) -> tuple[bool, bool, bool, bool, bool, float
     loses_primary = may_fail_over and is_loss and not hits_service
     reboots = any(entry.fault == "host_shutdown" for entry in faults)
     return reboots, loses_primary and is_pinned, loses_primary, may_fail_over, is_loss, drill.duration_s
+
+
+def _power_off_name(host: str) -> str:
+    return generated_name(f"{host}-power-off")

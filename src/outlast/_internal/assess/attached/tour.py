@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
+from outlast._internal.base.config.fields import generated_name
 from outlast._internal.base.config.tour import TourStep
 from outlast._internal.experiments.campaigns.outcome import RunEnd
 from outlast._internal.lab.interfaces.assessment import FailureMode
@@ -34,9 +35,12 @@ def with_attached_names(failure: FailureMode, names: Mapping[str, str]) -> Failu
     def renamed(text: str) -> str:
         return re.sub(rf"\b({hosts})\b", lambda match: names[match[0]], text)
 
+    def step_name(name: str) -> str:
+        return generated_name(renamed(name))
+
     if failure.drill.tour is None:
-        return replace(failure, covered_by=tuple(map(renamed, failure.covered_by)))
-    drill = replace(failure.drill, name=renamed(failure.drill.name), title=renamed(failure.drill.title))
+        return replace(failure, covered_by=tuple(map(step_name, failure.covered_by)))
+    drill = replace(failure.drill, name=step_name(failure.drill.name), title=renamed(failure.drill.title))
     duties = (replace(duty, host=names.get(duty.host, duty.host), step=drill.name) for duty in failure.duties)
     return replace(failure, drill=drill, duties=tuple(duties))
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.config.fields import generated_name
 from outlast._internal.base.config.loader import stored_drill
 from outlast._internal.base.config.tour import Steering, TourStep
 from outlast._internal.lab.interfaces.assessment import FailureMode
@@ -105,7 +106,7 @@ class FailureList:
             (self._pod_delete(), "deleted") if divergence_obstacle else (self._partition(), "cut off")
         )
         for primary, successor in zip(ring, [*ring[1:], ring[0]], strict=True):
-            name = f"{TOUR}-{primary}-to-{successor}"
+            name = generated_name(f"{TOUR}-{primary}-to-{successor}")
             title = f"{primary} is {verb} as the primary; {successor} takes over, and {primary} rejoins"
             tour = TourStep(
                 kind="takeover",

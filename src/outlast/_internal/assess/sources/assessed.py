@@ -30,13 +30,16 @@ from outlast._internal.base.config.serialise import to_document
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.interrupts import interruptible
 from outlast._internal.base.lab_differences import MANAGER_STAYS_DOWN, LabDifference
-from outlast._internal.deployment.stack.clusters import UserCluster, UserClusters
+from outlast._internal.deployment.discovery.clusters import NOT_STARTED
+from outlast._internal.deployment.operators.cluster import OperatedCluster
+from outlast._internal.deployment.stack.clusters import ClusterChoiceError, UserCluster, UserClusters
 from outlast._internal.deployment.stack.facts import MANAGERS
 from outlast._internal.places.as_written.reading.arguments import is_cluster_file
 from outlast._internal.places.as_written.reading.reader import read_stack
 from outlast._internal.places.as_written.remedies.fixes import changes_of
 from outlast._internal.places.as_written.remedies.unit_fixes import slow_to_restart
 from outlast._internal.places.as_written.section import OWN_BUILDS, SETTABLE, SYSTEM, facts_of
+from outlast._internal.review.unreviewable.steps import argument
 from outlast._internal.translate.assessed_cluster import AssessedCluster
 from outlast._internal.translate.evidence import ImportOptions
 
@@ -94,6 +97,12 @@ def assessed_files(
                 file=sources[0],
                 hint="omit it, or pass files such as patroni.yml",
             )
+        if found is None or found.clusters:
+            return subject_in_files(sources, options, format_)
+        found = found.with_manifests()
+        if operated := found.operated(options.cluster):
+            return _translated_manifest(found, operated, options, format_)
+        _require_started_manager(found)
         return subject_in_files(sources, options, format_)
     if translate:
         return _translated(found, chosen, options, format_)
@@ -143,6 +152,53 @@ def _translated(
             hint=f"pass only the cluster's own files, such as {chosen.members[0].file.path}",
         )
     return replace(subject, spec=_with_restart_policy(spec, chosen))
+
+
+def _require_started_manager(found: UserClusters) -> None:
+    """Raise ConfigError if the files of a manager were found, but the Compose project runs its servers without it."""
+    for file, reason in found.strays.unread.items():
+        if reason == NOT_STARTED:
+            raise ClusterChoiceError(
+                reason,
+                file=file,
+                hint="that project has no failover to test. If other hosts run this file, test it by itself:\n"
+                f"  outlast assess {argument(Path(file))}",
+            )
+
+
+def _translated_manifest(
+    found: UserClusters, operated: Sequence[OperatedCluster], options: ImportOptions, format_: str | None
+) -> AssessedCluster:
+    """Translate the one cluster in `operated`, without the manifests of any other. Raises ConfigError."""
+    if len(found.manifests.clusters) == 1:
+        return subject_in_files(found.arguments, options, format_)
+    if operated[1:]:
+        raise found.choice_error([cluster.name for cluster in operated], operated[0].name)
+    named = [path for path in found.arguments if Path(path).is_file() and path not in found.manifests.files]
+    options = replace(options, cluster=operated[0].values.resource.name)
+    return subject_in_files([*operated[0].files, *named], options, format_)
+
+
+def _require_given_files(cluster: UserCluster) -> None:
+    """Raise ConfigError if a Compose project runs the cluster's nodes, but gives them none of the manager's files.
+
+    A translation of those files would leave out the project's nodes, and make up others.
+    """
+    projects = cluster.loose.server_projects if cluster.loose else []
+    if not projects or any(member.project for member in cluster.members):
+        return
+    # Imported here, because the module is slow to load.
+    from outlast._internal.assess.compose.early_refusal import seems_isolable
+
+    steps = ["if the image has a copy of this file, mount it in the servers' containers"]
+    if seems_isolable(projects[:1]):
+        command = f"outlast assess --compose {argument(Path(projects[0]))}"
+        steps.append(f"to test a scratch copy with your own images and entrypoints, run:\n  {command}")
+    raise ConfigError(
+        f"no service of {projects[0]} is given this file, and Outlast cannot look into their images",
+        file=cluster.members[0].file.path,
+        hint="\nor, ".join([*steps, "to test only the settings of this file, add --translate"]),
+    )
 
 
 def _with_restart_policy(translation: ClusterSpec, cluster: UserCluster) -> ClusterSpec:
@@ -196,6 +252,7 @@ def _translation_reason(
     except ConfigError as error:
         if chosen.loose is None or chosen.loose.unreadable:
             raise
+        _require_given_files(chosen)
         return error.message
     return named_deployment(found)
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 import ipaddress
 import math
 import re
+import zlib
 from collections.abc import Callable, Mapping
 from typing import Annotated
 
@@ -44,6 +45,17 @@ def problem(message: str, *path: str | int, hint: str | None = None) -> Pydantic
         path: The keys that lead from the value being validated to the invalid part.
     """
     return PydanticCustomError("config", "{message}", {"message": message, "path": list(path), "hint": hint})
+
+
+def generated_name(text: str) -> str:
+    """Return a valid name for something that Outlast names itself, such as a failure that is named after two hosts.
+
+    A valid name is returned unchanged. Any other ends in a hash of the whole text, so that it stays unique.
+    """
+    if _NAME.fullmatch(text):
+        return text
+    start = re.sub(r"[^A-Za-z0-9_-]+", "-", text)[:54].strip("-_")
+    return f"{start}-{zlib.crc32(text.encode()):08x}".lstrip("-")
 
 
 def _name(value: object) -> str:

@@ -37,6 +37,7 @@ from outlast._internal.deployment.discovery.serving import (
 )
 from outlast._internal.deployment.discovery.verbatim import verbatim_files
 from outlast._internal.deployment.discovery.walk import FileListing, ListedFile
+from outlast._internal.deployment.formats.conf import has_placeholder
 
 if TYPE_CHECKING:
     from outlast._internal.deployment.discovery.compose import ComposeService
@@ -44,6 +45,9 @@ if TYPE_CHECKING:
 Projects = dict[FoundFile, list["ComposeService"]]
 _POSTGRES_KINDS: Final = ("postgresql", "pg_hba", "pgbouncer", "patronictl", "vip-manager")
 """The file formats that are reviewed even if the file belongs to no cluster."""
+NOT_STARTED: Final = (
+    "no service reads this file; the Compose project's servers run PostgreSQL without a manager"
+)
 _COPY_INTO_CONTAINER: Final = re.compile(r"\b(docker|podman|compose) +cp\b")
 _NODE_KEYS: Final = frozenset(
     {"scope", "namespace", "name", "restapi", "bootstrap", "postgresql", "etcd", "etcd3"}
@@ -106,7 +110,9 @@ def _unread(files: Sequence[FoundFile], projects: Projects) -> dict[str, str]:
     reasons = {path: reason for service in reversed(services) for path, reason in service.unread.items()}
     reasons |= dict.fromkeys(_blank_forms(files), "it is a template for the files beside it")
     reasons = (
-        dict.fromkeys(_not_given(files, projects), "no container of the cluster is given this file") | reasons
+        dict.fromkeys(_not_given(files, projects), "no container of the cluster is given this file")
+        | dict.fromkeys(_never_started(files, projects), NOT_STARTED)
+        | reasons
     )
     unread = {}
     for file in files:
@@ -136,6 +142,31 @@ def _not_given(files: Sequence[FoundFile], projects: Projects) -> Iterator[str]:
         members = [member for cluster in near_owners(file, clusters) for member in cluster.members]
         if members and all(_runs_on(member, servers) for member in members):
             yield file.listed.absolute_path
+
+
+def _never_started(files: Sequence[FoundFile], projects: Projects) -> Iterator[str]:
+    """Yield the absolute path of each node's file in a cluster whose hosts are containers with a plain PostgreSQL.
+
+    The cluster's hosts are those in its nodes' files, or else those in the haproxy.cfg that such a project runs.
+    """
+    services = [service for project in projects.values() for service in project]
+    plain = {host for service in services if service.is_plain_server for host in service.hosts}
+    plain -= {host for service in services if not service.is_plain_server for host in service.hosts}
+    if not plain or any(_COPY_INTO_CONTAINER.search(file.code) for file in files):
+        return
+    mentioned = {word for compose in projects for word in compose.words}
+    proxies = [file for file in files if any(service.takes(file.listed) for service in services)]
+    for cluster in _group(list(filter(_is_manager, files)), projects, files):
+        nodes = [member.file.listed for member in cluster.members if member.file.kind != "pgpool"]
+        if any(node.name.lower() in mentioned for node in nodes):
+            continue
+        if any(service.may_receive(node) for service in services for node in nodes):
+            continue
+        hosts = {host for member in cluster.members for host in member.hosts if not has_placeholder(host)}
+        if not hosts:
+            hosts = set().union(*backend_hosts(file for file in proxies if cluster.is_near(file.listed)))
+        if hosts and hosts <= plain:
+            yield from (node.absolute_path for node in nodes)
 
 
 def _runs_on(member: ClusterMember, containers: set[str]) -> bool:
@@ -316,6 +347,8 @@ def _add_project(
     for cluster in owners:
         cluster.add(compose)
         cluster.container_systems |= {service.system for service in services}
+        if any(service.system == cluster.members[0].file.kind for service in services):
+            cluster.server_projects.append(compose.path)
         nodes = {member.service for other in owners for member in other.members}
         cluster.other_services |= nodes - {member.service for member in cluster.members}
         own = [service for service in services if runs and service.name not in cluster.other_services]

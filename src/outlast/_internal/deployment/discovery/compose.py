@@ -67,6 +67,11 @@ class ComposeService:
     is_known_server: bool = False
     shared_inputs: Sequence[str] = ()
 
+    @property
+    def is_plain_server(self) -> bool:
+        """Whether the container is known to run PostgreSQL without a cluster manager."""
+        return self.is_known_server and not self.managers and self.system in ("", "streaming")
+
     def takes(self, file: ListedFile) -> bool:
         """Return whether a file is among the container's inputs."""
         path = file.absolute_path

@@ -34,6 +34,7 @@ class LooseCluster:
         other_services: The containers of the same Compose project that are nodes of other clusters.
         mounted: The real paths of the inputs of the cluster's containers (see ``ComposeService.inputs``).
         container_systems: What manages PostgreSQL in the project's containers, even without a file.
+        server_projects: The paths of the Compose files that have containers of the cluster's manager.
         unread: Why no service reads a file, by its path. Only the instance without members has such files.
     """
 
@@ -46,6 +47,7 @@ class LooseCluster:
     other_services: set[str] = field(default_factory=set)
     mounted: set[str] = field(default_factory=set)
     container_systems: set[str] = field(default_factory=set)
+    server_projects: list[str] = field(default_factory=list)
     unread: dict[str, str] = field(default_factory=dict)
 
     def add(self, file: FoundFile) -> None:
@@ -65,10 +67,14 @@ class LooseCluster:
     def container_variables(self) -> dict[str, list[list[FileSetting]]]:
         """Return the environment variables of each container that uses a node's file, by the path of that file.
 
-        Variables that a script or a unit may change are left out.
+        Variables that a script or a unit may change are left out. So is a container that repeats a node of another
+        Compose project, because two such projects never run together.
         """
         by_file: dict[str, list[list[FileSetting]]] = {}
+        project_of: dict[tuple[str, str], str] = {}
         for member in self.members:
+            if project_of.setdefault((member.file.path, member.name), member.project) != member.project:
+                continue
             fixed = [at for name, at in member.variables.items() if name not in self.scripted_variables]
             by_file.setdefault(member.file.path, []).append(fixed)
         return by_file

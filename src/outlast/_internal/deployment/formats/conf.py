@@ -53,6 +53,7 @@ class ConfLine:
         error: Why PostgreSQL's scanner refuses the line, or "". The message never quotes the line. repmgr 4 allowed a
             value without quotes, so ``value`` is still set if missing quotes are the only error. Pgpool-II accepts some
             lines that PostgreSQL's scanner refuses.
+        unread: The paths that an include directive names, but that were not read because of ``INCLUDED_MAX``.
     """
 
     number: int
@@ -61,6 +62,7 @@ class ConfLine:
     value: str | None = None
     span: tuple[int, int] = (0, 0)
     error: str = ""
+    unread: tuple[str, ...] = ()
 
     @property
     def name(self) -> str:
@@ -166,7 +168,7 @@ def lines_with_includes(
 
     An include directive is replaced by the included lines. The directive itself is yielded only if it matches
     no file, or with an error if it closes a loop. Beyond ``INCLUDED_MAX`` files, it is yielded as a plain
-    ``include``, like that of a missing file.
+    ``include``, like that of a missing file, with the files in ``unread``.
 
     Args:
         paths: All files of the host.
@@ -184,7 +186,7 @@ def lines_with_includes(
                 yield current, replace(line, key="", value=None, error=INCLUDES_ITSELF)
                 continue
             if not others or len(opened) + len(others) > INCLUDED_MAX + 1:
-                yield current, replace(line, key="include") if others else line
+                yield current, replace(line, key="include", unread=tuple(others)) if others else line
                 continue
             for other in others:
                 yield from walk(other, (*outer, current))

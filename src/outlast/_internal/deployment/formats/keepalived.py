@@ -69,10 +69,16 @@ class KeepalivedStatement:
 
 @dataclass(frozen=True, slots=True)
 class KeepalivedFile:
-    """A parsed keepalived configuration. ``paths`` lists the main file and the included files."""
+    """A parsed keepalived configuration.
+
+    Attributes:
+        paths: The main file and the included files.
+        unread: The included paths that were not read because of ``INCLUDED_MAX``.
+    """
 
     root: KeepalivedStatement
     paths: list[str]
+    unread: list[str]
 
 
 def parse_keepalived(
@@ -105,7 +111,7 @@ def _assembled(
     if host_id not in parser.named_hosts:
         for block in parser.conditional_blocks:
             block.is_complete = False
-    return KeepalivedFile(parser.open_blocks[0], parser.read_paths)
+    return KeepalivedFile(parser.open_blocks[0], parser.read_paths, parser.unread_paths)
 
 
 @dataclass(slots=True)
@@ -115,6 +121,7 @@ class _KeepalivedParser:
     host_id: str
     open_blocks: list[KeepalivedStatement]
     read_paths: list[str] = field(default_factory=list)
+    unread_paths: list[str] = field(default_factory=list)
     open_paths: list[str] = field(default_factory=list)
     definitions: dict[str, str] = field(default_factory=dict)
     named_hosts: set[str] = field(default_factory=set)
@@ -159,8 +166,11 @@ class _KeepalivedParser:
         if not found:
             self.open_blocks[-1].is_complete = False
         for path in found:
-            if path in self.open_paths or len(self.read_paths) > INCLUDED_MAX:
+            if path in self.open_paths:
                 self.open_blocks[-1].is_complete = False
+            elif len(self.read_paths) > INCLUDED_MAX:
+                self.open_blocks[-1].is_complete = False
+                self.unread_paths.append(path)
             else:
                 self.add_file(path)
 

@@ -24,6 +24,7 @@ _HEADER: Final = re.compile(r"\[([^\]]*)\]\s*(.*)")
 _ENTRY: Final = re.compile(r"""(?:'([^']+)'|"([^"]+)"|([\w.*-]++))[ \t]*=[ \t]*(.*)""")
 _INCLUDE: Final = re.compile(r"%include[ \t]+(.*)")
 _OPTION: Final = re.compile(r"(?<!\S)([^\s=]++)\s*+=\s*+(?:'((?>(?:[^']|'')*))'|(\S*))")
+_AUTH_LINE: Final = re.compile(r';|"(?:[^"]|"")*+"[^"]*"(?:[^"]|"")*+"')
 
 
 class PgbouncerLine(NamedTuple):
@@ -57,12 +58,14 @@ class PgbouncerFile:
             was not followed.
         paths: The main file and those that it includes.
         loops: The directives by which a file includes itself.
+        unread: The included paths that were not read because of ``INCLUDED_MAX``.
     """
 
     file: str
     lines: list[PgbouncerLine] = field(default_factory=list)
     paths: list[str] = field(default_factory=list)
     loops: list[PgbouncerLine] = field(default_factory=list)
+    unread: list[str] = field(default_factory=list)
 
 
 @dataclass(slots=True)
@@ -115,10 +118,12 @@ def parse_pgbouncer(path: str, read: Callable[[str], Source | None]) -> Pgbounce
 
     def add(source: Source, outer: tuple[str, ...]) -> None:
         for line in reader.lines(source):
-            if line.name == INCLUDE and len(parsed.paths) <= INCLUDED_MAX:
+            if line.name == INCLUDE:
                 target = posixpath.normpath(posixpath.join(posixpath.dirname(path), line.value))
                 if target in outer:
                     parsed.loops.append(line)
+                elif len(parsed.paths) > INCLUDED_MAX:
+                    parsed.unread.append(target)
                 elif included := read(target):
                     parsed.paths.append(target)
                     add(included, (*outer, target))
@@ -196,3 +201,14 @@ def auth_file_entries(text: str) -> dict[str, str]:
 def secret_form(secret: str) -> str:
     """Return the prefix of a hash in an ``auth_file`` (``md5`` or ``SCRAM-``), or "" for a plaintext password."""
     return "".join(re.findall(r"^(?:md5|SCRAM-)", secret))
+
+
+def broken_auth_line(text: str) -> int | None:
+    """Return the number of the first line of an ``auth_file`` that is neither an entry nor a ``;`` comment.
+
+    PgBouncer stops reading there or, if a quote is missing, takes the following lines for a part of that entry.
+    """
+    for number, line in enumerate(text.split("\n"), start=1):
+        if line.strip() and not _AUTH_LINE.match(line.strip()):
+            return number
+    return None

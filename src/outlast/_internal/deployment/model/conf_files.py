@@ -64,6 +64,11 @@ def literal_assignments(host: StackHost, kind: str, main: str) -> list[FileSetti
     ]
 
 
+def unread_includes(host: StackHost, kind: str, main: str) -> list[str]:
+    """Return the paths of the included files that are not read, because there are too many."""
+    return [path for _, line in _lines(host, kind, main) for path in line.unread]
+
+
 def is_whole(host: StackHost, kind: str, main: str) -> bool:
     """Return whether all keys of the file are known: it has no unread include and no unparsed template line."""
     for _, line in _lines(host, kind, main):

@@ -37,6 +37,7 @@ from outlast._internal.deployment.model.pgpool import PgpoolInstance
 from outlast._internal.deployment.model.program_files import (
     ProgramFile,
     ScriptCall,
+    files_beyond_limit,
     program_files,
     script_calls,
 )
@@ -171,6 +172,11 @@ class Deployment:
         lines = [line for settings in parameters for line in (settings.root, *settings.entries.values())]
         lines += [line for server in self.monitor_servers for line in server.hba]
         return program_files(self.services, [*lines, *(line for node in self.nodes for line in node.hba)])
+
+    @cached_property
+    def files_beyond_limit(self) -> list[str]:
+        """The user's files that a program includes, but that Outlast does not read because there are too many."""
+        return files_beyond_limit(self.services, self.program_files)
 
     @cached_property
     def script_calls(self) -> list[ScriptCall]:

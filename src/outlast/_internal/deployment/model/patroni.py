@@ -178,7 +178,7 @@ class PatroniDeployment:
     def configs(self) -> list[PatroniLocalConfig]:
         """The configurations that the user wrote. Raises YamlLimitError.
 
-        A file that several containers share gives one for each name that their variables set.
+        A file that several containers share gives one for each variable that names a node, even if two names are equal.
         """
         found = []
         for service in self.configured:
@@ -189,7 +189,8 @@ class PatroniDeployment:
                 raise
             except ConfigError:
                 continue  # The rule `syntax` reports this error.
-            for settings in {settings["name"].text: settings for settings in written}.values():
+            by_name = {(own["name"].text, own["name"].file, own["name"].line): own for own in written}
+            for settings in by_name.values():
                 found.append(PatroniLocalConfig(settings, service.host.versions.get("patroni", "")))
         return found
 

@@ -11,7 +11,7 @@ from outlast._internal.deployment.commands import command_lines, invocations, wi
 from outlast._internal.deployment.formats.etcd import is_configuration_file
 from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.hosts import HostFile, StackHost
-from outlast._internal.deployment.model.conf_files import read_settings
+from outlast._internal.deployment.model.conf_files import read_settings, unread_includes
 from outlast._internal.deployment.model.keepalived import keepalived_of
 from outlast._internal.deployment.model.pgbouncer import pgbouncer_of
 from outlast._internal.deployment.services import HostService
@@ -75,6 +75,22 @@ def program_files(services: Sequence[HostService], server_lines: Iterable[FileSe
         for file in host.files.values()
         if file.origin in kinds
     ]
+
+
+def files_beyond_limit(services: Sequence[HostService], files: Iterable[ProgramFile]) -> list[str]:
+    """Return the user's files that are included, but that Outlast does not read because there are too many."""
+    unread: list[str] = []
+    for owner in files:
+        if owner.kind in ("postgresql", "repmgr", "pgpool"):
+            host = owner.host
+            main = next(path for path, file in host.files.items() if file is owner.file)
+            unread += map(host.origin_of, unread_includes(host, owner.kind, main))
+    for service in services:
+        if service.program == "keepalived" and service.config in service.host.files:
+            unread += map(service.host.origin_of, keepalived_of(service).file.unread)
+        elif service.program == "pgbouncer":
+            unread += map(service.host.origin_of, pgbouncer_of(service).file.unread)
+    return list(dict.fromkeys(filter(None, unread)))
 
 
 def _origins(service: HostService) -> Iterator[tuple[str, str]]:

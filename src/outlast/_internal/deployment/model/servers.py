@@ -182,17 +182,17 @@ def read_hba(host: StackHost, path: str) -> list[FileSetting]:
     """
     opened: list[str] = []
 
-    def walk(current: str) -> Iterator[FileSetting]:
+    def walk(current: str, depth: int) -> Iterator[FileSetting]:
         opened.append(current)
         source = host.files[current].as_written
         for number, line in hba_lines(source.text):
             include, others = include_of(line), []
-            if include and len(opened) <= INCLUDED_MAX:
+            if include and depth <= INCLUDED_MAX:  # PostgreSQL itself refuses more than ten levels
                 others = included_paths(include[0], include_target(current, include[1]), host.files)
             yield FileSetting("pg_hba", source.file, number, ("pg_hba",), line, not include or bool(others))
             for other in others:
                 # Skip a file that was already included: repeating its rules has no effect.
                 if other not in opened:
-                    yield from walk(other)
+                    yield from walk(other, depth + 1)
 
-    return list(walk(path)) if host.origin_of(path) else []
+    return list(walk(path, 0)) if host.origin_of(path) else []

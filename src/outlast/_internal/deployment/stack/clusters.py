@@ -27,6 +27,12 @@ from outlast._internal.deployment.stack.ranking import Rank, rank_of_files, rank
 from outlast._internal.deployment.stack.shared_hosts import groups_on, keep_only
 
 
+class ClusterChoiceError(ConfigError):
+    """The files were understood, but do not give a lab exactly one cluster. The hint says what to run instead."""
+
+    has_own_kind = False
+
+
 @dataclass(eq=False)
 class UserCluster:
     """A cluster in the user's files.
@@ -198,10 +204,9 @@ class UserClusters:
         root = Path(stray.listed.root).resolve()
         return any(Path(path).resolve().is_relative_to(root) for path in paths)
 
-    def choice_error(self, name: str, options: str = "") -> ConfigError:
-        """Return the error that asks for one of the clusters, with a command for the one called `name`."""
-        names = [cluster.name for cluster in self.whole]
-        return ConfigError(
+    def choice_error(self, names: Sequence[str], name: str, options: str = "") -> ConfigError:
+        """Return the error that asks for one of `names`, with a command for the cluster called `name`."""
+        return ClusterChoiceError(
             f"a lab runs one cluster, but the files describe {len(names)}: {', '.join(names)}",
             file=self.arguments[0],
             hint=f"choose one: outlast assess {join(self.arguments)} --cluster {quote(name)}{options}\n"
@@ -219,7 +224,7 @@ class UserClusters:
                 hint=TRANSLATE,
             )
         if len(clusters) > 1:
-            raise replace(self, clusters=clusters).choice_error(clusters[0].name)
+            raise self.choice_error([cluster.name for cluster in clusters], clusters[0].name)
         self._check_manager(clusters)
         check_live_settings(clusters)
         return clusters[0]

@@ -15,6 +15,7 @@ from typing import Final, cast
 from pydantic import JsonValue
 
 from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec
+from outlast._internal.base.config.fields import generated_name
 from outlast._internal.base.config.loader import stored_drill
 from outlast._internal.base.config.tour import Move, Steering, TourStep
 from outlast._internal.base.units import parse_duration_s
@@ -536,7 +537,7 @@ class FailureCatalog:
         is_lost_for_good = any(isinstance(entry, dict) and entry.get("heal") == "never" for entry in timeline)
         has_peers = len(self.spec.nodes) > 2 or not is_lost_for_good
         document: Step = {
-            "name": name,
+            "name": generated_name(name),
             "title": title,
             "workload": {"append": load},
             "route": self.route,

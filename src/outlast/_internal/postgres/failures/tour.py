@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
+from outlast._internal.base.config.fields import generated_name
 from outlast._internal.base.config.tour import TourStep, WriteCarrier
 from outlast._internal.base.wording import joined
 from outlast._internal.lab.interfaces.assessment import FailureMode
@@ -80,7 +81,10 @@ class _TourPlan:
             steps = ()
         elif entry.fault == "service_stop":
             steps = self._handovers.get(str(entry.params["process"]), ())
-        elif name in (f"{entry.on}-power-off", "dcs-host-power-off") and entry.on in self._losses:
+        elif (
+            name in (generated_name(f"{entry.on}-power-off"), "dcs-host-power-off")
+            and entry.on in self._losses
+        ):
             steps = [self._losses[entry.on]]
         return tuple(covering.drill.name for covering in steps)
 
@@ -204,7 +208,7 @@ class _TourPlan:
         length_s: float,
         duties: Iterable[tuple[str, str]],
     ) -> FailureMode:
-        catalog, name = self._catalog, f"{TOUR}-{name}"
+        catalog, name = self._catalog, generated_name(f"{TOUR}-{name}")
         if tour.primary not in ("", self._first):
             length_s += BRIEF_S + (catalog.failover_s if tour.move == "loss" else tour.settle_s)
         failure = catalog.failure(name, title, [fault], START_S + length_s, {})

@@ -59,6 +59,8 @@ class FileLedger:
             own = (Path(stack.origin, name) for name in ("hosts", VERSIONS_FILE, FACTS_FILE))
             read.update(map(str, filter(Path.is_file, own)))
             unused |= dict.fromkeys(_unread_on_hosts(deployment), "no service of its host reads it")
+        beyond_limit = deployment.files_beyond_limit
+        read.difference_update(beyond_limit)
         self._enter("skipped", unused)
         self._enter(
             "read",
@@ -67,6 +69,7 @@ class FileLedger:
                 f"the cluster {cluster} uses it" if cluster else "it was reviewed by itself",
             ),
         )
+        self._enter("skipped", dict.fromkeys(beyond_limit, "its configuration includes too many files"))
 
     def records(self, items: Iterable[ReviewItem]) -> tuple[FileRecord, ...]:
         """Return one record for each file, given the review's findings."""

@@ -62,6 +62,7 @@ def _with_loose_files(stack: Stack, cluster: LooseCluster) -> Deployment:
     used = {os.path.realpath(source.file) for source in Deployment(stack).sources}
     unplaced: list[HostService] = []
     unused: list[HostFile] = []
+    variants = _variants(cluster)
     for loose in gather(stack, cluster, for_review=True):
         # Skip the files that are already on a host, except for two kinds. A Compose file is needed for the line
         # numbers of etcd's options, which the host built from the container does not keep. A PgBouncer file is
@@ -70,7 +71,8 @@ def _with_loose_files(stack: Stack, cluster: LooseCluster) -> Deployment:
         is_on_host = os.path.realpath(loose.path) in used
         if is_on_host and loose.kind not in ("compose", "pgbouncer"):
             continue
-        if loose.kind == "compose" and _is_variant(loose, cluster):
+        if os.path.realpath(loose.path) in variants:
+            stack.unused[loose.file.origin] = "another Compose project defines the same members of etcd"
             continue
         if program := _program_of(stack, loose):
             unplaced.append(_alone(program, loose))
@@ -96,14 +98,24 @@ def _with_loose_files(stack: Stack, cluster: LooseCluster) -> Deployment:
     )
 
 
-def _is_variant(compose: LooseFile, cluster: LooseCluster) -> bool:
-    """Return whether a Compose file defines etcd members again that the project of the cluster's nodes has."""
-    projects = {member.project for member in cluster.members}
-    started = [file for file in cluster.files if file.path in projects]
-    if any(file.real_path == os.path.realpath(compose.path) for file in started):
-        return False
-    names = {member.value("name") for file in started for member in members_in(file.source)}
-    return any(member.value("name") in names for member in members_in(compose.source))
+def _variants(cluster: LooseCluster) -> set[str]:
+    """Return the real path of each Compose file that defines the etcd members of another project again.
+
+    That other project runs the cluster's servers, or all the members of its etcd. The two never run together.
+    """
+    started = {member.project for member in cluster.members}
+    projects = [file for file in cluster.files if file.kind == "compose"]
+    projects.sort(key=lambda file: (file.path not in started, file.path not in cluster.server_projects))
+    defined: set[str] = set()
+    variants = set()
+    for file in projects:
+        members = members_in(file.source)
+        names = {member.value("name") for member in members}
+        if file.path not in started and names & defined:
+            variants.add(file.real_path)
+        elif file.path in started or any(member.peers and member.peers.keys() <= names for member in members):
+            defined |= names
+    return variants
 
 
 def _program_of(stack: Stack, loose: LooseFile) -> str:

@@ -7,6 +7,7 @@ import sys
 import tempfile
 from collections.abc import Sequence
 from pathlib import Path
+from shlex import quote
 
 from outlast._internal.assess.planning.hints import is_workable
 from outlast._internal.assess.sources.attached_argument import attached_by
@@ -18,11 +19,12 @@ from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.private_files import write_private
 from outlast._internal.deployment.discovery.files import TOO_LARGE
 from outlast._internal.deployment.formats.manifests import MANIFEST_BYTES_MAX
-from outlast._internal.frontends.cli.assess.options import STANDARD_STREAM
+from outlast._internal.frontends.cli.assess.options import STANDARD_STREAM, AssessOptions
 from outlast._internal.frontends.cli.console import OUT
 from outlast._internal.frontends.cli.output import MANNER, print_json
 from outlast._internal.places.as_written.reading.arguments import is_cluster_file
 from outlast._internal.results.history.review import FileReviews
+from outlast._internal.results.report.literal import literal_text
 from outlast._internal.results.report.review import print_review
 from outlast._internal.review.next_steps import nothing_to_review
 from outlast._internal.review.unreviewable.steps import argument
@@ -97,3 +99,16 @@ def show_review(review: FileReviews, *, as_json: bool) -> None:
         "files": review.files,
     }
     print_json({key: [document_of(entry) for entry in entries] for key, entries in parts.items()})
+
+
+def show_next_command(review: FileReviews, sources: Sequence[str], options: AssessOptions) -> None:
+    """After a review without errors, print the command that plans an assessment of its first cluster."""
+    has_errors = any(item.severity == "error" for item in review.items)
+    if has_errors or not review.clusters or STANDARD_STREAM in sources:
+        return
+    words = ["outlast", "assess", *(argument(Path(source)) for source in sources)]
+    if options.cluster or review.clusters[1:]:
+        words += ["--cluster", quote(review.clusters[0].name)]
+    words += [f"--ignore {quote(rule)}" for rule in options.ignore]
+    OUT.print(literal_text("A review does not test a failover. To plan that test, run:"))
+    OUT.print(literal_text(f"  {' '.join(words)} --dry-run"), soft_wrap=True)

@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import Final
 
 from outlast._internal.base.config.drill import ENTRY_HOST, DrillSpec, TimelineEntry
+from outlast._internal.base.config.fields import generated_name
 from outlast._internal.base.wording import joined
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.host_differences import HostComparison
@@ -70,7 +71,11 @@ class RepeatedFailures:
         if self._peers and primary in holders:
             node, name = self._catalog.candidates()[0], failure.drill.name
             title = f"{failure.drill.title} (with {node} as the primary)"
-            drill = replace(self._as_primary(failure, node).drill, name=f"{name}-under-{node}", title=title)
+            drill = replace(
+                self._as_primary(failure, node).drill,
+                name=generated_name(f"{name}-under-{node}"),
+                title=title,
+            )
             self.failures.append(replace(failure, drill=drill, repeats=name, replaces=""))
 
     def _add_repeats(self, failure: FailureMode) -> None:
@@ -87,7 +92,7 @@ class RepeatedFailures:
             shown = labels if len(labels) <= _LABELS_SHOWN else [*labels[:_LABELS_SHOWN], "more"]
             title = f"{failure.drill.title} (for {host}, which differs in {joined(shown)})"
             if moved := self._moved(failure, role, host):
-                drill = replace(moved.drill, name=f"{name}-on-{host}", title=title)
+                drill = replace(moved.drill, name=generated_name(f"{name}-on-{host}"), title=title)
                 self.failures.append(replace(moved, drill=drill, repeats=name, host=host, replaces=""))
             else:
                 self.untested.append(UntestedItem(title, f"no planned step gives {host} that role"))

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import suppress
+from pathlib import Path
 from typing import Final
 
-from outlast._internal.base.config.formats.base import UnrenderedError
+from outlast._internal.base.config.formats.base import INCLUDED_MAX, UnrenderedError
 from outlast._internal.base.config.importers.base import Source
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.wording import plural
 from outlast._internal.deployment.discovery.kinds import kind_of
 from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.formats.yaml import is_malformed
@@ -25,7 +27,10 @@ UNREADABLE_FILE: Final = ReviewRule(
     severity="error",
     summary="The review cannot read this file: {reason}",
     consequence="A mistake in it would go unnoticed, so the review cannot pass.",
-    correction="Make it a plain text file that you can read, or move it away if the cluster does not use it.",
+    correction="{advice}",
+    usual_words={
+        "advice": "Make it a plain text file that you can read, or move it away if the cluster does not use it."
+    },
     rollout="",
     source="Outlast's own limits",
     example=RuleExample(
@@ -42,6 +47,20 @@ def check_readable(deployment: Deployment) -> Iterator[Problem]:
     """Report each of the cluster's files that could not be read."""
     for file, reason in deployment.stack.unreadable.items():
         yield Problem(FileSetting("", file), {"reason": reason})
+
+
+@UNREADABLE_FILE
+def check_include_limit(deployment: Deployment) -> Iterator[Problem]:
+    """Report the included files that were not read because there are too many, once for each directory."""
+    by_directory: dict[Path, list[Path]] = {}
+    for file in map(Path, deployment.files_beyond_limit):
+        by_directory.setdefault(file.parent, []).append(file)
+    advice = f"{_OWN_LIMIT} In a copy, join the included files in the order in which they are read."
+    for first, *others in by_directory.values():
+        reason = f"its configuration includes more than {INCLUDED_MAX} files"
+        if others:
+            reason += f". The same goes for {plural(len(others), 'file')} beside it, up to {others[-1].name}"
+        yield Problem(FileSetting("", str(first)), {"reason": reason, "advice": advice})
 
 
 @ReviewRule(

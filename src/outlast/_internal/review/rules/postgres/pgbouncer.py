@@ -13,6 +13,8 @@ from outlast._internal.base.config.formats.base import INCLUDES_ITSELF
 from outlast._internal.deployment.formats.conf import has_placeholder
 from outlast._internal.deployment.formats.pgbouncer import (
     GENERAL,
+    auth_file_entries,
+    broken_auth_line,
     comment_after_options,
     with_comment_above,
     with_general_setting,
@@ -121,6 +123,42 @@ def _trailing_comments(pooler: PgbouncerConfig) -> Iterator[tuple[FileSetting, s
     for line in pooler.file.lines:
         if line.section == "databases" and (text := comment_after_options(line.value)):
             yield FileSetting("pgbouncer", line.file, line.line, (line.name,)), text
+
+
+@ReviewRule(
+    name="pgbouncer-auth-file",
+    title="A line breaks PgBouncer's password file",
+    severity="error",
+    summary="PgBouncer cannot parse this line of its auth_file",
+    consequence="PgBouncer starts, but loses the users below that line, and refuses their logins.",
+    correction="Start a comment with ; instead of #, and put each name and password in double quotes.",
+    source='PgBouncer reports "broken auth file"; load_auth_file in its loader.c',
+    example=RuleExample(
+        cluster="by host",
+        files="db1/etc/pgbouncer/userlist.txt",
+        bad='# The shop\n"app" "example-app"',
+        good='; The shop\n"app" "example-app"',
+        replaces='"app" "example-app"',
+    ),
+)
+def check_auth_file(deployment: Deployment) -> Iterator[Problem]:
+    """Report the line at which PgBouncer stops reading its ``auth_file``. It is a warning if no user is lost yet."""
+    for pooler in deployment.pgbouncer:
+        file = pooler.auth_file
+        if file is None or (number := broken_auth_line(file.text)) is None:
+            continue
+        line, *below = file.text.split("\n")[number - 1 :]
+        is_comment = line.lstrip().startswith("#")
+        if is_comment or not has_placeholder(line):
+            yield Problem(
+                FileSetting("pgbouncer", file.file, number),
+                fix=_with_semicolon_comments if is_comment else None,
+                is_certain=bool(auth_file_entries("\n".join(below))),
+            )
+
+
+def _with_semicolon_comments(text: str) -> str:
+    return re.sub(r"(?m)^([ \t]*)#", r"\1;", text)
 
 
 @ReviewRule(
