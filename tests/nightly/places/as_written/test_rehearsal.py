@@ -1,10 +1,12 @@
 """The real programs decide whether a cluster can start, in a lab that is removed again."""
 
 import asyncio
+import re
 import shutil
 
 import pytest
 from checkout import CHECKOUT
+from program import outlast_in_process
 from skips import needs
 
 from outlast._internal.base.config import load_cluster
@@ -75,3 +77,60 @@ def test_what_a_program_only_complains_about_is_accepted(rehearse):
 def test_a_pg_hba_that_admits_no_client_is_refused(rehearse):
     with pytest.raises(ConfigError, match="the clients cannot log in"):
         rehearse(CHECKOUT / "examples/patroni", "patroni.yml", "host all all 10.", "hostssl all all 10.")
+
+
+def edited(tmp_path, pattern, old, new):
+    root = tmp_path / "site"
+    if not root.exists():
+        shutil.copytree(PATRONI, root)
+    for file in root.glob(pattern):
+        assert old in file.read_text()
+        file.write_text(file.read_text().replace(old, new, 1))
+    return root
+
+
+def dry_run(root, *options):
+    done = outlast_in_process("assess", str(root), "--dry-run", "-v", *options)
+    return done.code, " ".join((done.out + done.err).split())
+
+
+def test_a_dry_run_quotes_the_pooler_that_refuses_the_login(tmp_path):
+    root = edited(tmp_path, "*/etc/pgbouncer/userlist.txt", '"', '# The shop\n"')
+    code, output = dry_run(root, "--ignore", "pgbouncer-auth-file")
+    assert code == 64, output
+    assert "ERROR broken auth file" in output
+    assert "a mistake in your files" in output
+
+
+def test_a_client_commits_through_a_function_that_the_lab_supplies(tmp_path):
+    lookup = "auth_user = pooler\nauth_query = SELECT login, hash FROM auth.find_login($1)\nauth_file"
+    root = edited(tmp_path, "*/etc/pgbouncer/pgbouncer.ini", "auth_file", lookup)
+    for file in root.glob("*/etc/pgbouncer/userlist.txt"):
+        file.write_text('"pooler" "made-up"\n')
+    code, output = dry_run(root)
+    assert code == 0, output
+    assert "find_login, which no script creates" in output
+    assert "No run can pass" not in output
+
+
+def test_a_program_runs_as_a_user_that_its_dockerfile_adds(tmp_path):
+    root = tmp_path / "project"
+    root.mkdir()
+    (root / "Dockerfile").write_text(
+        "FROM alpine\nRUN apk add pgbouncer && adduser -S pooler\nCOPY pgbouncer.ini /etc/pgbouncer/\n"
+        "CMD pgbouncer -u pooler /etc/pgbouncer/pgbouncer.ini\n"
+    )
+    (root / "pgbouncer.ini").write_text(
+        "[databases]\n* = host=db1 user=postgres\n[pgbouncer]\nlisten_addr = *\nauth_type = any\n"
+    )
+    node = (CHECKOUT / "examples/patroni/patroni.yml").read_text().replace("10.30.0.11:", "db1:")
+    node = re.sub("hosts: .*", "hosts: etcd:2379", node).replace("scram-sha-256", "trust")
+    (root / "db1.yml").write_text(node.replace("10.30.0.0/24", "0.0.0.0/0"))
+    urls = "--listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://etcd:2379"
+    (root / "compose.yml").write_text(
+        f"services:\n  pooler: {{build: .}}\n  etcd: {{image: etcd, command: 'etcd {urls}'}}\n"
+        "  db1: {image: shop/patroni, command: patroni /etc/patroni.yml, volumes: ['./db1.yml:/etc/patroni.yml']}\n"
+    )
+    code, output = dry_run(root)
+    assert code == 0, output
+    assert "but creates pooler" in output

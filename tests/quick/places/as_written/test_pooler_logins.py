@@ -5,10 +5,16 @@ from pathlib import Path
 import pytest
 from sound_clusters import write_cluster
 
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.facts.model import ClusterFacts
+from outlast._internal.deployment.services import running
 from outlast._internal.places.as_written.production.auth_query import (
     auth_users,
     files_lacking_workload,
     login_differences,
+    require_auth_function,
+    supplied_function,
+    with_entry,
 )
 from outlast._internal.places.as_written.reading.reader import describe, stack_of
 from outlast._internal.review.files import review_files
@@ -104,3 +110,48 @@ def test_a_pooler_that_alone_leads_to_the_read_port_is_an_error():
     assert not found("entry-route-differs")
     edit("db3/etc/pgbouncer/pgbouncer.ini", "port=5000", "port=5001")
     assert found("entry-route-differs") == [("db3", "error")]
+
+
+def stack_with_function(query="SELECT * FROM find_login($1)"):
+    edit(POOLERS, "pool_mode", f"auth_query = {query}\npool_mode")
+    return stack_of(ClusterSpec(**describe(["prod"])))
+
+
+def test_a_function_that_no_file_defines_is_supplied_with_the_columns_of_the_query():
+    function = supplied_function(stack_with_function("SELECT login, hash FROM auth.find_login($1)")).function
+    assert (function.schema, function.name) == ("auth", "find_login")
+    assert "(login text, hash text)" in function.definition
+    hosts, differences = logins()
+    assert not hosts
+    assert "the lab guesses" in differences
+
+
+def test_the_users_own_definition_of_the_function_is_preferred():
+    rest = "(name text, OUT a text, OUT b text) AS $f$ BEGIN a := name; END; $f$ LANGUAGE plpgsql"
+    Path("prod/db1/etc/logins.sql").write_text(
+        f"CREATE ROLE x;\ncreate function find_login{rest};\nSELECT 1;\n"
+    )
+    assert supplied_function(stack_with_function()).function.definition.endswith(rest)
+    assert "from prod/db1/etc/logins.sql" in logins()[1]
+
+
+def test_a_function_that_collect_did_not_find_is_not_supplied():
+    stack = stack_with_function()
+    stack.observed = ClusterFacts(observed_at="", hosts=[])
+    assert supplied_function(stack) is None
+    with pytest.raises(ConfigError, match="collect did not find"):
+        require_auth_function(stack)
+
+
+@pytest.mark.parametrize(
+    ("written", "expected"),
+    [
+        ('"a" "1"\n# The end', '"a" "1"\n"app" "new"\n# The end'),
+        ('# The start\n"a" "1"', '# The start\n"a" "1"\n"app" "new"'),
+        ('"a" "1"\n# More\n"app" "md5"', '"a" "1"\n# More\n"app" "new"'),
+    ],
+)
+def test_the_workloads_entry_is_lost_to_a_broken_line_only_if_the_users_own_are(written, expected):
+    Path("prod/db1", USERS).write_text(written)
+    pooler = running(stack_of(ClusterSpec(**describe(["prod"]))), "pgbouncer")[0]
+    assert with_entry(pooler, f"/{USERS}", "app", "new") == f"{expected}\n"

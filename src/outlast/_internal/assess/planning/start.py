@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Final
@@ -17,8 +18,7 @@ from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.results.history.review import ReviewItem
 
 _CHECK_S: Final = 7.0
-"""How long a run's check may take. What it misses, the first lab finds."""
-_DRY_RUN_CHECK_S: Final = 25.0
+"""How long a run's check may take. What it misses, the first failure's lab finds before it injects anything."""
 
 
 async def forecast_start(
@@ -30,16 +30,22 @@ async def forecast_start(
 ) -> StartForecast:
     """Provide a cluster's programs, and let them check it. Pass ``review`` if the files have been reviewed.
 
+    No lab follows a dry run, so it starts the user's own files fully. A cluster that Outlast configures needs no start.
+
     Raises:
         ConfigError, UnavailableError: The cluster is sure not to start, even with the review's corrections.
     """
     build_folders(spec)  # raises for a --bin that does not exist
-    forecast, timeout_s = StartForecast(), _DRY_RUN_CHECK_S if dry_run else _CHECK_S
+    forecast = StartForecast()
+    starts_fully = dry_run and spec.traits.runs_user_files
+    timeout_s = math.inf if starts_fully else _CHECK_S
     try:
         prepared = await provide_programs(spec, lab_folder("assess"), progress)
         forecast = StartForecast(
             differences=prepared.differences, versions=system(spec.system).installed_versions(prepared)
         )
+        if starts_fully:
+            progress("starting the cluster once, until a client has committed")
         await system(spec.system).check_startable(spec, timeout_s)
     except ConfigError as error:
         if not await _starts_once_corrected(spec, review, timeout_s):

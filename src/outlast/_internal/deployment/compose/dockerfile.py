@@ -24,6 +24,10 @@ _INSTRUCTION: Final = re.compile(
     r"^[ \t]*(FROM|ARG|ENV|COPY|ADD|WORKDIR|CMD|ENTRYPOINT|RUN)[ \t]+((?:\\[ \t]*\n\s*|.)*)",
     re.MULTILINE | re.IGNORECASE,
 )
+_ADDS_USER: Final = re.compile(r"\b(?:adduser|useradd|addgroup|groupadd)( [^;&|>\n]*)")
+_VALUED_OPTION: Final = re.compile(r""" (?:-[cp]|--comment|--gecos|--password) +(?:"[^"]*"|'[^']*'|\S+)""")
+"""Matches the options whose value looks like a name, but is not a user or a group."""
+_USER_NAME: Final = re.compile(r"[a-z_][\w-]*", re.ASCII)
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,6 +51,16 @@ class BuildStage:
     copies: tuple[tuple[Text, str], ...] = ()
     runs: tuple[Source, ...] = ()
     workdir: str = "/"
+
+    @property
+    def added_users(self) -> list[str]:
+        """The users and groups that the ``RUN`` instructions create."""
+        names = []
+        for run in self.runs:
+            for arguments in _ADDS_USER.findall(run.text):
+                words = split_words(_VALUED_OPTION.sub(" ", arguments))
+                names += [word for word in words if _USER_NAME.fullmatch(word)]
+        return list(dict.fromkeys(names))
 
 
 def read_stage(build: Tree) -> BuildStage | None:

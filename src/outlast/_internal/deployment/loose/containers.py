@@ -35,8 +35,11 @@ from outlast._internal.deployment.loose.files import TRANSLATE, LooseFile
 from outlast._internal.deployment.loose.site import LooseSite, ServerContainer, enable
 from outlast._internal.deployment.loose.stores import supply_store
 
+BUILD_STEPS: Final = "the RUN steps of its Dockerfile"
+"""The value of ``LabDifference.yours`` for a container whose image has more than the lab's host."""
 _START: Final = "/etc/outlast/container.sh"
 _VARIABLES: Final = "/etc/outlast/container.env"
+_USERS: Final = "/etc/outlast/container.users"
 _DATA_VARIABLE: Final = "PATRONI_POSTGRESQL_DATA_DIR"
 _COMMANDS: Final = {
     "patroni": "patroni {}",
@@ -383,6 +386,7 @@ class _ContainerHost:
         config = self._config(files)
         self._supply_start(config, files)
         self._supply_tools()
+        self._supply_users()
         self._supply_unit(config)
 
     def _rendered(self, file: LooseFile) -> LooseFile:
@@ -432,6 +436,17 @@ class _ContainerHost:
             self.host.supply("/etc/resolv.conf", f"nameserver {DOCKER_DNS}\n")
             self.host.supply("/etc/systemd/system/dns.service", "[Service]\nExecStart=/usr/lib/outlast/dns\n")
             enable(self.host, "dns")
+
+    def _supply_users(self) -> None:
+        """List the users that the image has, because a lab creates every user that one of its files names.
+
+        The image is assumed to have a user that is named after its program, as the program's packages create one.
+        """
+        added = self.container.stage.added_users if self.container.stage else []
+        self.host.supply(_USERS, "".join(f"user {name}\n" for name in (self.program, *added)))
+        if self.container.stage and self.container.stage.runs:
+            lab = "the lab does not run them" + (f", but creates {', '.join(added)}" if added else "")
+            self._differ(BUILD_STEPS, lab, "build", decisive=False)
 
     def _supply_unit(self, config: str) -> None:
         container = self.container

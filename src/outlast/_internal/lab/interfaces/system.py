@@ -129,8 +129,8 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
     async def check_startable(self, spec: ClusterSpec, timeout_s: float) -> None:
         """Raise ConfigError or UnavailableError if the cluster is sure not to start.
 
-        The check leaves nothing behind, and ends without an error after about ``timeout_s``.
-        By default, nothing is checked.
+        The check leaves nothing behind, and ends without an error after about ``timeout_s``. If that is infinite, the
+        check starts the whole cluster. By default, nothing is checked.
         """
         return
 

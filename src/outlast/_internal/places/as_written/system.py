@@ -51,6 +51,7 @@ from outlast._internal.places.as_written.guest.seal import SYSTEM_CALLS
 from outlast._internal.places.as_written.production.auth_query import (
     files_lacking_workload,
     login_differences,
+    with_entry,
 )
 from outlast._internal.places.as_written.production.client_logins import ClientLogins
 from outlast._internal.places.as_written.production.layout import layout_of
@@ -512,12 +513,6 @@ def _supply_passwords(
     made = credentials.generate(lab.folder, (*known, *roles, spec.user))
     added = list(login_differences(spec, stack))
     for pooler, path in list(files_lacking_workload(spec, stack)):
-        form = '"{}" "{}"' if pooler.program == "pgbouncer" else "{}:TEXT{}"
-        others = [
-            line
-            for line in pooler.host.text(path).splitlines()
-            if not line.startswith((f'"{spec.user}"', f"{spec.user}:"))
-        ]
-        text = "\n".join([*others, form.format(spec.user, made.password(spec.user)), ""])
+        text = with_entry(pooler, path, spec.user, made.password(spec.user))
         pooler.host.change(path, HostFile(text.encode()), *added)
     return made

@@ -114,7 +114,7 @@ class FormationInstallation(Installation):
 
 
 class FormationRehearsal(FormationInstallation, Rehearsal):
-    """Rehearses the start of the monitor and the primary."""
+    """Rehearses the start of the monitor and its nodes."""
 
 
 def _settings_queries(formation: FormationSettings) -> Iterator[str]:

@@ -15,7 +15,6 @@ import psycopg
 from psycopg import sql
 
 from outlast._internal.base.errors import ClusterError, RejectedFilesError, StalledError
-from outlast._internal.base.lab_differences import described
 from outlast._internal.base.polling import poll_interval_s
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.deployment.hosts import DATA_FILES, FIRST_BOOT, VERSIONS_FILE, Stack, StackHost
@@ -40,6 +39,7 @@ from outlast._internal.places.as_written.running.cluster import StackCluster
 from outlast._internal.places.as_written.sandbox import hosts
 from outlast._internal.places.as_written.sandbox.patroni_files import config_directory
 from outlast._internal.places.as_written.software.patroni_builds import INSTALLING, RAFT_VOTER
+from outlast._internal.places.as_written.startup.blame import blame_start
 from outlast._internal.places.as_written.startup.comparison import FileWatch, setting_differences
 from outlast._internal.places.as_written.startup.file_checks import objection
 from outlast._internal.places.as_written.startup.initdb_copy import sharing_initdb
@@ -130,11 +130,9 @@ class Installation:
             await stop_polling(steps, failure)
 
     def _hints(self, error: ClusterError) -> list[str]:
-        """Return the error's own hint, and how the lab differs from the user's files."""
-        hints = [error.hint] if error.hint else []
-        if gaps := described(self._cluster.spec.differences):
-            hints.append("\n  - ".join(["the cause may be a difference from your files:", *gaps]))
-        return hints
+        """Return whether the lab or the user's files are at fault, and the error's own hint."""
+        blame = blame_start(error, self._stack, self._cluster.spec.differences)
+        return [*blame.hints(), error.hint] if error.hint else blame.hints()
 
     def _explained(self, error: ClusterError) -> ClusterError:
         """Save the hosts' logs, and extend the hint of `error` with the lab's differences and the logs' directory."""
@@ -153,8 +151,7 @@ class Installation:
         versions = ", ".join(map(" ".join, self._cluster.facts.get("versions", {}).items()))
         return RejectedFilesError(
             "\n".join(messages),
-            hint=f"correct what the program reports. The lab runs {versions}; if yours differ, list them in "
-            f"{VERSIONS_FILE} beside your files",
+            hint=f"the lab runs {versions}; if yours differ, list them in {VERSIONS_FILE} beside your files",
         )
 
     async def _check_files(self) -> None:
@@ -514,9 +511,10 @@ class Installation:
             if not _LOGIN_REFUSED.search(error):
                 return error
             refused_since_s = min(refused_since_s, time.monotonic())
-            if time.monotonic() - refused_since_s > _LOGIN_REFUSED_S:
+            is_final = self._logs.is_refusal_final(running(self._stack, "pgbouncer"))
+            if is_final or time.monotonic() - refused_since_s > _LOGIN_REFUSED_S:
                 raise RejectedFilesError(
-                    f"{user} cannot log in through {entry}: {error}",
+                    f"{user} cannot log in through {entry}: {error}{self._logs.refusals(self._stack.hosts)}",
                     hint=OTHER_LOGIN,
                 )
             return error

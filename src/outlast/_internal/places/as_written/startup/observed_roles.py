@@ -13,7 +13,7 @@ from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.pgbouncer import pgbouncer_of
 from outlast._internal.deployment.services import running
 from outlast._internal.deployment.settings import auth_function_name
-from outlast._internal.places.as_written.production.auth_query import auth_users
+from outlast._internal.places.as_written.production.auth_query import auth_users, supplied_function
 from outlast._internal.places.as_written.running.cluster import StackCluster
 from outlast._internal.places.as_written.startup.observed_catalog import add_missing_roles
 
@@ -57,11 +57,13 @@ async def _auth_function(cluster: StackCluster, stack: Stack, node: str) -> Auth
     """Return the SQL function that PgBouncer's ``auth_query`` calls, or None if it is not found.
 
     The definition that ``outlast collect`` read in production is preferred. Otherwise the lab's databases are
-    searched, because one of the user's scripts may have created the function.
+    searched if one of the user's scripts creates the function, and the lab supplies it if none does.
     """
     observed = [host.auth_function for host in stack.observed.hosts] if stack.observed else []
     if function := next(filter(None, observed), None):
         return function
+    if supplied := supplied_function(stack):
+        return supplied.function
     queries = (pgbouncer_of(service).value("auth_query") for service in running(stack, "pgbouncer"))
     if not (called := next(filter(None, map(auth_function_name, queries)), None)):
         return None

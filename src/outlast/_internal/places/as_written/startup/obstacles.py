@@ -9,11 +9,12 @@ from shlex import quote
 from psycopg.conninfo import conninfo_to_dict
 
 from outlast._internal.base.errors import ConfigError
-from outlast._internal.deployment.formats.addresses import is_address, machine_of
+from outlast._internal.deployment.formats.addresses import host_and_port, is_address, machine_of
 from outlast._internal.deployment.formats.hba import PASSWORD_METHODS, REPLICATION, HbaRule, parse_rule
 from outlast._internal.deployment.formats.host_names import addresses_by_name
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.etcd import member_of
 from outlast._internal.deployment.model.patroni import local_config
 from outlast._internal.deployment.model.repmgr import RepmgrNode
 from outlast._internal.deployment.services import SERVER_OWNERS, SERVERS, HostService, running, services_of
@@ -60,7 +61,8 @@ def require_reachable_nodes(stack: Stack) -> None:
 
 
 def require_dcs(stack: Stack) -> None:
-    """Raise ConfigError if none of the DCS addresses of a Patroni node leads to a host of the lab."""
+    """Raise ConfigError if a Patroni node can reach no DCS in the lab, or only one that it cannot use."""
+    _require_etcd_members(stack)
     patroni = Deployment.of(stack).patroni
     for service in patroni.services:
         host, local = service.host, patroni.members[service.host.name]
@@ -84,6 +86,39 @@ def require_dcs(stack: Stack) -> None:
             hint="correct the address, or add the files of the DCS's hosts. If you pass only Patroni's and the "
             "proxies' files, the lab supplies a DCS at that address",
         )
+
+
+def _require_etcd_members(stack: Stack) -> None:
+    """Raise ConfigError if etcd lists a member that no host runs, and Patroni needs etcd's v3 API.
+
+    A new etcd reports the version 3.0 until every member has answered, even with a quorum. Patroni then asks for
+    the API below /v3alpha, which etcd no longer has.
+    """
+    deployment = Deployment.of(stack)
+    if all(local.dcs_kind != "etcd3" for local in deployment.patroni.members.values()):
+        return
+    services = running(stack, "etcd")
+    members = list(map(member_of, services))
+    if any(map(may_change_before_start, services)) or not all(own.has_literal_peers for own in members):
+        return
+    started = {member.value("name") for member in members}
+    for service, member in zip(services, members, strict=True):
+        for name, urls in member.peers.items():
+            hosts = [host_and_port(url)[0] for url in urls]
+            if (
+                name not in started
+                and len(member.peers) > len(members)
+                and _reaches_nothing(stack, service, hosts)
+            ):
+                at = member["initial-cluster"]
+                raise ConfigError(
+                    f"etcd lists the member {name} at {hosts[0]}, but the files have no such host. A new etcd "
+                    "cannot serve Patroni until all its members have started",
+                    file=at.file or stack.origin,
+                    line=at.line,
+                    hint=f"if {name} runs, add its files. If it is gone, remove it from initial-cluster, and check "
+                    "etcdctl member list: a member that is gone still counts towards the quorum",
+                )
 
 
 def require_backends(stack: Stack, entry: str) -> None:

@@ -1,8 +1,9 @@
-"""Takes the first steps of a cluster's start, to find out early whether its files keep it from starting."""
+"""Starts a cluster once before any failure, to find out early whether it can start."""
 
 from __future__ import annotations
 
 import asyncio
+import math
 import time
 from typing import Final
 
@@ -21,26 +22,34 @@ _SERVICES_MIN_S: Final = 3.0
 
 
 class Rehearsal(Installation):
-    """An installation that ends when the primary runs, and keeps no logs."""
+    """An installation in a temporary lab, whose failure refuses the cluster."""
 
     async def run_until(self, deadline_s: float) -> None:
-        """Let the programs check their files, and start the primary. Raises ConfigError if that is sure to fail.
+        """Start the cluster. Raises ConfigError if that fails.
 
-        The start is abandoned when the monotonic clock reaches `deadline_s`.
+        With an infinite `deadline_s`, take every step, until a client has committed through the entry point. Otherwise
+        start only the primary, and give up without an error when the monotonic clock reaches `deadline_s`.
         """
+        try:
+            await (self.run() if math.isinf(deadline_s) else self._start_briefly(deadline_s))
+        except ClusterError as error:
+            raise ConfigError(f"the cluster cannot start: {error.message}", hint=error.hint) from error
+
+    async def _start_briefly(self, deadline_s: float) -> None:
         try:
             await asyncio.gather(*map(self._boot, self._stack.hosts))
             await self._check_files()
             async with asyncio.timeout_at(max(deadline_s, time.monotonic() + _SERVICES_MIN_S)):
-                await self._watching(self._first_steps())
+                await self._watching(self._create_primary())
         except RejectedFilesError as error:
-            hint = "\n".join(self._hints(error))
-            raise ConfigError(f"the cluster cannot start: {error.message}", hint=hint) from error
+            error.hint = "\n".join(self._hints(error))
+            raise
         except (TimeoutError, ClusterError):
             return  # a slow start says nothing about the files
 
-    async def _first_steps(self) -> None:
-        await self._create_primary()
+    async def _create_primary(self) -> None:
+        """Also try the logins to the new primary, because a later step would take long to give up on them."""
+        await super()._create_primary()
         first = self._nodes[0]
         has_final_rules = not self._stack.live_settings and not first.matching("/etc/outlast/*-files/*")
         if has_final_rules and not first.addresses[1:] and not uses_tls(self._stack):

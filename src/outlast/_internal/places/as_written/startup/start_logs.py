@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import shutil
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -29,19 +29,30 @@ _OF_A_FILE: Final = re.compile(
 _OF_THE_LAB: Final = re.compile(
     r"(ModuleNotFound|Import)Error|No module named|Can not find suitable|error: cannot run|command not found"
     r"|error while loading shared|No space left|Cannot allocate memory|not supported by this build"
+    r"|could not find user|cannot find (user|group) id|invalid (user|group):"
 )
 _CANNOT_START: Final = re.compile(
     r'FATAL: +(configuration file ".*" contains errors'
     r"|could not load (server certificate|private key|\S*pg_hba|library))"
 )
 """Matches the PostgreSQL start-up errors on which Outlast gives up. Otherwise Patroni would retry for ever."""
+_REFUSAL_LINE: Final = re.compile(
+    r"(?im)^.*(?:broken auth file|login failed|pooler error|no such (?:user|database)|cannot do \w+ auth"
+    r"|authentication failed|pg_hba\.conf|pool_passwd|pool_hba|auth_query).*"
+)
+_BROKEN_AUTH_FILE: Final = "broken auth file"
 _LACKS_V2_API: Final = re.compile(r"/v2: .*404 page not found.*\n.*waiting on etcd")
 
 
 def is_file_at_fault(log: str) -> bool:
     """Return whether a failed program's log blames its configuration file, and shows no problem with the lab."""
     complaints = re.findall(r"(?im)^.*(?:error|fatal|alert|invalid|unknown|cannot|failed).*", log)
-    return any(map(_OF_A_FILE.search, complaints)) and not _OF_THE_LAB.search(log)
+    return any(map(_OF_A_FILE.search, complaints)) and not is_lab_at_fault(log)
+
+
+def is_lab_at_fault(log: str) -> bool:
+    """Return whether a failed program's log shows that the lab lacks something, such as a library or a user."""
+    return _OF_THE_LAB.search(log) is not None
 
 
 def file_of(service: HostService) -> str:
@@ -76,6 +87,22 @@ class StartLogs:
             if (lines := _ERROR_LINE.findall(self.text(host, name)))
         )
 
+    def refusals(self, hosts: Iterable[StackHost]) -> str:
+        """Return the first and the last lines in which each program logged why it refuses logins."""
+        quotes = []
+        for host in hosts:
+            for name in self._cluster.log_files(host.name):
+                if lines := _REFUSAL_LINE.findall(self.text(host, name)):
+                    quotes.append(
+                        f"\n--- {name} on {host.name}" + self.quoted("\n".join([lines[0], *lines[-2:]]))
+                    )
+        return "".join(quotes)
+
+    def is_refusal_final(self, poolers: Sequence[HostService]) -> bool:
+        """Return whether every PgBouncer has lost users of its password file, so that no other would admit a login."""
+        logs = (self.text(pooler.host, unit_log(pooler.unit)) for pooler in poolers)
+        return bool(poolers) and all(_BROKEN_AUTH_FILE in log for log in logs)
+
     def has_failed(self, service: HostService) -> bool:
         """Return whether a service has failed for good, or in a way that no restart would change."""
         host, name = service.host, service.unit.name
@@ -108,7 +135,7 @@ class StartLogs:
             for variable in service.unit.environment(host.text):
                 if variable.startswith("PATRONI_ETCD_"):
                     what += f", and {variable} to {variable.replace('ETCD', 'ETCD3')}"
-        elif service.config and is_file_at_fault(logs[0]) and not _OF_THE_LAB.search(logs[-1]):
+        elif service.config and is_file_at_fault(logs[0]) and not is_lab_at_fault(logs[-1]):
             what = f"failed on {host.name} with {file_of(service)}"
         else:
             what = f"failed on {host.name}"
