@@ -64,7 +64,7 @@ def test_a_campaign_in_which_no_run_could_pass_is_refused(cluster):
     refused = outlast("campaign", "switchover", "--system", cluster)
     assert refused.code == 64
     assert SHARED_HOST in refused.err
-    assert "--accept-differences" in refused.err
+    assert "--set accepted_differences=lab-" in refused.err
 
 
 @needs("repmgr")

@@ -59,7 +59,7 @@ def test_a_dry_run_says_what_prevents_a_pass():
     plan = outlast_in_process("assess", "lab.yaml", "--only", "switchover", "--dry-run", "--json").json
     assert [entry["yours"] for entry in plan["differences"]] == ["a hook"]
     differs, leaves_out = plan["obstacles"]
-    assert ("--accept-differences" in differs, leaves_out.startswith("--only leaves out")) == (True, True)
+    assert ("--accept lab-" in differs, leaves_out.startswith("--only leaves out")) == (True, True)
 
 
 def test_the_imitation_of_a_managed_database_cannot_pass_without_a_program():

@@ -156,7 +156,8 @@ def test_the_only_standby_in_the_quorum_stays_away_until_the_monitor_lets_the_pr
 
 def test_a_working_directory_that_the_files_do_not_show_is_listed():
     edit("db2/etc/systemd/system/pgautofailover.service", "User =", "WorkingDirectory = /home/gone\nUser =")
-    assert [own.file for own in read_stack(["."]).differences if "/home/gone" in own.yours] == ["db2"]
+    (listed,) = [own for own in read_stack(["."]).differences if "/home/gone" in own.yours]
+    assert listed.file.startswith("db2/")
 
 
 def test_loose_files_reach_their_own_hosts():

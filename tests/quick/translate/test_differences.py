@@ -194,7 +194,7 @@ def test_a_setting_that_the_drill_replaces_is_decisive_unless_the_user_sets_it(t
     file = saved(tmp_path, PATRONI)
     needs = load_drill("switchover", ["cluster={sync: strict, clocks: on}"]).cluster
     assert described(load_cluster(file, needs=needs).differences) == [
-        'the drill: sync is "on": the lab uses "strict"'
+        'the drill: sync is "on": the lab uses "strict" [lab-sync-is-on]'
     ]
     assert described(load_cluster(file, ["sync=strict"], needs=needs).differences) == []
 

@@ -15,6 +15,7 @@ def coverage_of(plan: RunnablePlan, cases: Sequence[FailureCase]) -> tuple[HostD
     """Return each duty's state. A duty that several steps test is proved only if all of them proved it."""
     duties = [duty for case in cases for duty in _duties_of(case)]
     duties = list(_judge_entries(duties, plan))
+    duties = list(_without_guessed_proofs(duties, plan))
     for failure in plan.not_selected:
         duties += [
             replace(duty, reason=f"{plan.selection.option} left its step out") for duty in failure.duties
@@ -54,6 +55,16 @@ def _judge_entries(duties: Sequence[HostDuty], plan: RunnablePlan) -> Iterator[H
             )
         elif plan.selection.accepts(duty.name):
             yield replace(duty, is_accepted=True)
+        else:
+            yield duty
+
+
+def _without_guessed_proofs(duties: Sequence[HostDuty], plan: RunnablePlan) -> Iterator[HostDuty]:
+    """Count a duty as untested if a guess in the cluster's favour is all that proved it."""
+    guesses = {guess.duty: guess for guess in plan.open_guesses}
+    for duty in duties:
+        if duty.state == "proved" and (guess := guesses.get(duty.duty)):
+            yield replace(duty, state="untested", reason=f"{guess.yours}, and {guess.lab} [{guess.name}]")
         else:
             yield duty
 

@@ -67,6 +67,15 @@ class RunnablePlan:
         """How the tested cluster differs from the user's files. A run may find further differences."""
         return tuple(dict.fromkeys((*self.spec.differences, *self.request.start.differences)))
 
+    def accepts(self, difference_name: str) -> bool:
+        """Return whether the user accepts a difference between the lab and their files."""
+        return self.spec.accept_differences or difference_name in self.spec.accepted_differences
+
+    @property
+    def open_guesses(self) -> list[LabDifference]:
+        """The differences that decide a duty by themselves, and that the user has not accepted."""
+        return [guess for guess in self.differences if guess.duty and not self.accepts(guess.name)]
+
     @property
     def assumed(self) -> tuple[str, ...]:
         """What the runs do for the cluster in place of the user's own tools or operator."""
@@ -119,6 +128,9 @@ def plan_of(request: AssessmentRequest) -> RunnablePlan:
         ConfigError: The selection cannot be honoured, or the budget is too short for the first failure.
     """
     spec, place = spec_to_run(request.spec), request.place or labs_for(request.program)
+    spec = replace(
+        spec, accepted_differences=(*spec.accepted_differences, *request.selection.accepted_differences)
+    )
     failures = place.runnable_failures(spec)
     excluded = [failure for failure in place.failures(spec) if isinstance(failure, ExcludedFailure)]
     excluded = [left for left in excluded if request.selection.lists(left.failure, failures)]

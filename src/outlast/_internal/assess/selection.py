@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from outlast._internal.base.config.document import did_you_mean
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.lab_differences import is_difference_name
 from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.results.history.assessment import DOWNTIME_SUFFIX, accepted_names
 from outlast._internal.results.history.coverage import TOUR, HostDuty, is_tour_step
@@ -21,7 +22,7 @@ class FailureSelection:
         only: The failures to run, or () for all. If any failure is left out, the verdict cannot be ``pass``.
         accepted: The failures that still run, but whose findings neither fail the assessment nor get a proposed
             fix. With the suffix ``:downtime``, that applies only to the failure's downtime. The name of a port, a
-            database or a login accepts only that it never worked.
+            database or a login accepts only that it never worked. The name of a difference accepts that.
         skipped: The failures to leave out. If there are any, the verdict cannot be ``pass``.
         not_allowed: The optional failures that cannot run in the environment under test, such as an attached
             cluster. If there are any, the verdict cannot be ``pass``, but a fix can still be verified.
@@ -39,7 +40,7 @@ class FailureSelection:
     def __post_init__(self) -> None:
         for value in self.accepted:
             name, colon, suffix = value.partition(":")
-            if colon and is_entry_name(name):
+            if colon and (is_entry_name(name) or is_difference_name(name)):
                 raise ConfigError(
                     f"{value!r} has a suffix, which only a failure can have",
                     key="--accept",
@@ -65,6 +66,11 @@ class FailureSelection:
         return {self.option: self.only, "--accept": failures}
 
     @property
+    def accepted_differences(self) -> tuple[str, ...]:
+        """The names of the accepted differences. They cannot be checked in advance, because a run may reveal one."""
+        return tuple(filter(is_difference_name, self.accepted))
+
+    @property
     def is_shortened(self) -> bool:
         """Whether ``only`` or ``skipped`` restricts the failures, so that a fix cannot be fully verified."""
         return bool(self.only or self.skipped)
@@ -76,9 +82,9 @@ class FailureSelection:
     def runs_any(self, name: str) -> bool:
         """Return whether ``only`` lets a failure run, or any step of it if it is the tour.
 
-        A port, a database or a login may be accepted with any selection.
+        A port, a database, a login or a difference may be accepted with any selection.
         """
-        if is_entry_name(name):
+        if is_entry_name(name) or is_difference_name(name):
             return True
         return self.selects(name) or (name == TOUR and any(map(is_tour_step, self.only)))
 

@@ -25,7 +25,7 @@ from outlast._internal.assess.schedule import list_wanted_runs
 from outlast._internal.assess.settling import settled_review
 from outlast._internal.assess.trials import Settings, Trial, TrialIndex
 from outlast._internal.assess.unfinished import DID_NOT_FINISH, ENDED_BEFORE_IT
-from outlast._internal.assess.verdict import judge_assessment
+from outlast._internal.assess.verdict import accepts_all, judge_assessment
 from outlast._internal.base.clock import timestamp
 from outlast._internal.base.config import ClusterSpec, load_cluster
 from outlast._internal.base.errors import ConfigError, UnavailableError
@@ -138,6 +138,7 @@ class AssessmentState:
         recommendation = self._recommendation(proposal)
         coverage = coverage_of(plan, standard_cases(cases))
         tests = [(case.experiment, run) for case in standard_cases(cases) for run in case.first.outcomes]
+        differences = result.differences_of(plan.differences, runs)
         assessment = Assessment(
             verdict=verdict.value,
             selected_verdict=verdict.selected,
@@ -175,11 +176,11 @@ class AssessmentState:
             ended=ended,
             started=self._started,
             duration_s=round(elapsed_s, 1),
-            differences=result.differences_of(plan.differences, runs),
+            differences=differences,
             versions=merged_versions(run.versions for run in runs),
             unobserved=unobserved_in(plan.spec.sections) if plan.place.has_labs else "",
             assumed=plan.assumed,
-            differences_accepted=plan.spec.accept_differences,
+            differences_accepted=accepts_all(plan, differences),
             only=plan.selection.only,
             accepted=plan.selection.accepted,
             not_selected=plan.left_out,

@@ -12,10 +12,11 @@ from outlast._internal.assess.judge import is_tested, judge_failure, standard_ca
 from outlast._internal.assess.plan import RunnablePlan
 from outlast._internal.assess.result import differences_of, server_review_of
 from outlast._internal.base.lab_differences import (
-    ACCEPT_OPTION,
+    OPERATOR_NAME,
     SIMULATED_OPERATOR,
     LabDifference,
     decisive_summary,
+    how_to_accept,
 )
 from outlast._internal.base.wording import joined, plural
 from outlast._internal.postgres.endpoint import endpoint_of
@@ -67,6 +68,13 @@ def obstacles_to_pass(plan: RunnablePlan) -> tuple[str, ...]:
     return (*_errors_in_files(plan), *_doubts_about_lab(plan, plan.differences), *_omissions(plan))
 
 
+def accepts_all(plan: RunnablePlan, differences: Sequence[LabDifference]) -> bool:
+    """Return whether the user accepts every decisive difference, and any simulated operator."""
+    names = [difference.name for difference in differences if difference.decisive]
+    names += [OPERATOR_NAME] if SIMULATED_OPERATOR in plan.assumed else []
+    return all(map(plan.accepts, names)) if names else plan.spec.accept_differences
+
+
 def _value(*, is_faulty: bool, is_doubtful: bool) -> VerdictValue:
     if is_faulty:
         return "fail"
@@ -112,11 +120,16 @@ def _open_duties(plan: RunnablePlan, cases: Sequence[FailureCase]) -> Iterator[s
 def _doubts_about_lab(plan: RunnablePlan, differences: Sequence[LabDifference]) -> Iterator[str]:
     if endpoint_of(plan.spec) and not plan.request.program:
         yield "this cluster only imitates a managed database; to assess a program on it, add -- PROGRAM [ARGS…]"
-    if not plan.spec.accept_differences:
-        if summary := decisive_summary(differences):
-            yield f"{summary}; {ACCEPT_OPTION} accepts that"
-        if SIMULATED_OPERATOR in plan.assumed:
-            yield f"this cluster has no automatic failover, so an operator is simulated; {ACCEPT_OPTION} accepts that"
+    still_open = [difference for difference in differences if not plan.accepts(difference.name)]
+    if summary := decisive_summary(still_open):
+        decisive = [difference for difference in still_open if difference.decisive]
+        yield f"{summary}; {how_to_accept(decisive)} accepts that"
+    if SIMULATED_OPERATOR in plan.assumed and not plan.accepts(OPERATOR_NAME):
+        reason = "this cluster has no automatic failover, so an operator is simulated"
+        yield f"{reason}; --accept {OPERATOR_NAME} accepts that"
+    if any(experiment.failure.duties for experiment in plan.experiments):
+        for guess in plan.open_guesses:
+            yield f'the duty "{guess.duty}" rests on a guess: {guess.yours}, and {guess.lab}'
     if plan.refused:
         yield f"{plural(len(plan.refused), 'failure')} cannot be tested here"
 

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+import re
+import zlib
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from pathlib import PurePath
 from typing import TYPE_CHECKING, Final, Literal
 
 from outlast._internal.base.documents import Documented, document_of
@@ -14,6 +17,10 @@ if TYPE_CHECKING:
 
 ACCEPT_OPTION: Final = "--accept-differences"
 ACCEPT_ON: Final = "accept_differences=on"
+ACCEPTED_KEY: Final = "accepted_differences"
+"""The cluster's setting that holds the names of the accepted differences."""
+NAME_PREFIX: Final = "lab-"
+"""The start of each difference's name. No failure or duty has such a name."""
 ENTIRE_FILE: Final = "this configuration"
 """The value of ``LabDifference.yours`` when a difference does not concern a particular setting."""
 LAB_GAP: Final = "lab_gap"
@@ -33,9 +40,12 @@ SIMULATED_OPERATOR: Final = (
 )
 """The assumption that an assessment records if Outlast had to act as the operator of a cluster without failover.
 
-The assumption counts as a decisive ``LabDifference``: the assessment cannot pass unless the user accepts the
-differences.
+The assumption counts as a decisive ``LabDifference``: the assessment cannot pass unless the user accepts it.
 """
+OPERATOR_NAME: Final = f"{NAME_PREFIX}simulated-operator"
+"""The name by which the user accepts ``SIMULATED_OPERATOR``."""
+_NAME_LENGTH_MAX: Final = 48
+_NAMES_MAX: Final = 4
 _PLACES_MAX: Final = 3
 
 ReplacedPart = Literal["routing", "failover", "replication"]
@@ -61,6 +71,8 @@ class LabDifference(Documented):
         replaces: The part of the user's cluster that the lab replaces with a stand-in, or None. A failure that the
             stand-in could have caused becomes ``unknown``, unless the user accepts the differences.
         is_guess: Whether the lab assumed something in the cluster's favour, and a run's result depended on that.
+        duty: The duty that the difference decides by itself, or "". It is untested until the user accepts the
+            difference.
     """
 
     file: str
@@ -70,15 +82,27 @@ class LabDifference(Documented):
     decisive: bool = True
     replaces: ReplacedPart | None = None
     is_guess: bool = False
+    duty: str = ""
 
     def to_document(self) -> dict[str, JSON]:
-        """Return the JSON document, which has ``replaces`` and ``is_guess`` only if they are set."""
-        document = document_of(self)
-        if self.replaces is None:
-            del document["replaces"]
-        if not self.is_guess:
-            del document["is_guess"]
-        return document
+        """Return the JSON document of a report."""
+        return {"name": self.name, **self.to_setting()}
+
+    def to_setting(self) -> dict[str, JSON]:
+        """Return the entry of a cluster file, which has the last three fields only if they are set."""
+        optional = ("replaces", "is_guess", "duty")
+        return {key: value for key, value in document_of(self).items() if value or key not in optional}
+
+    @property
+    def name(self) -> str:
+        """The name that ``--accept`` takes. It says what differs and not where, so all hosts' copies share it."""
+        subject = self.lab if self.yours == ENTIRE_FILE else self.yours
+        if self.yours.startswith("this ") and self.yours != ENTIRE_FILE:  # "this file" or "this line"
+            subject = f"{PurePath(self.file).name} {subject.split(' ', 2)[-1]}"
+        words = re.sub(r"[^a-z0-9]+", "-", subject.lower()).strip("-")
+        if len(words) > _NAME_LENGTH_MAX or not subject.isascii():
+            words = f"{words[:_NAME_LENGTH_MAX].rpartition('-')[0]}-{zlib.crc32(subject.encode()):08x}"
+        return NAME_PREFIX + words
 
     @property
     def place(self) -> str:
@@ -92,11 +116,41 @@ def differences_in(cluster: Mapping[str, object]) -> tuple[LabDifference, ...]:
     return tuple(map(LabDifference.from_document, stored)) if isinstance(stored, list) else ()
 
 
+def is_difference_name(name: str) -> bool:
+    return name.startswith(NAME_PREFIX)
+
+
+def unaccepted(differences: Iterable[LabDifference], accepted: Collection[str]) -> list[LabDifference]:
+    """Return the decisive differences whose names are not among `accepted`."""
+    return [
+        difference for difference in differences if difference.decisive and difference.name not in accepted
+    ]
+
+
+def open_differences(cluster: Mapping[str, object]) -> list[LabDifference]:
+    """Return the decisive differences in a stored cluster document that the user has not accepted."""
+    if cluster.get("accept_differences") is True:
+        return []
+    accepted = cluster.get(ACCEPTED_KEY)
+    return unaccepted(differences_in(cluster), accepted if isinstance(accepted, list) else ())
+
+
+def how_to_accept(differences: Iterable[LabDifference], option: str = "--accept ") -> str:
+    """Return the option that accepts some differences. Too many are left to the list, which has their names."""
+    names = list(dict.fromkeys(difference.name for difference in differences))
+    return option + (",".join(names) if len(names) <= _NAMES_MAX else "NAME,...")
+
+
+def how_to_accept_in_run(differences: Iterable[LabDifference]) -> str:
+    """Return ``how_to_accept`` for the commands other than ``assess``."""
+    return how_to_accept(differences, f"--set {ACCEPTED_KEY}=")
+
+
 def described(differences: Iterable[LabDifference], *, decisive: bool = True) -> list[str]:
     """Describe the differences that can change a run's result or, if ``decisive`` is false, the harmless ones.
 
     A difference that occurs at several locations gets one line, which lists the first few. So do decisive settings
-    that the lab treats alike.
+    that the lab treats alike. The line ends with their names if they can prevent a pass.
     """
     alike: dict[tuple[str, str], list[LabDifference]] = {}
     for difference in differences:
@@ -112,7 +166,10 @@ def _line(alike: Sequence[LabDifference]) -> str:
     names = dict.fromkeys(difference.yours for difference in alike)
     if len(names) > 1:  # Name a variable once, however many containers have it.
         names = dict.fromkeys(name.rpartition(".environment.")[2] for name in names)
-    return f"{at}: {alike[0].lab}" if ENTIRE_FILE in names else f"{at}: {', '.join(names)}: {alike[0].lab}"
+    line = f"{at}: {alike[0].lab}" if ENTIRE_FILE in names else f"{at}: {', '.join(names)}: {alike[0].lab}"
+    if not (alike[0].decisive or alike[0].duty):
+        return line
+    return f"{line} [{','.join(dict.fromkeys(difference.name for difference in alike))}]"
 
 
 def decisive_summary(differences: Sequence[LabDifference]) -> str:

@@ -25,6 +25,8 @@ FIRST_BOOT: Final = "/etc/first-boot.sh"
 """The script with the steps that an administrator did once by hand. It runs as postgres, on each host in turn."""
 DATA_FILES: Final = "/etc/outlast/data-files"
 """Where a lab host keeps the user's files for the data directory until Patroni creates the data directory."""
+SHARED: Final = "/etc/outlast/shared"
+"""The file that lists the directories which a host shares with the others, as over NFS."""
 LIVE_SETTINGS: Final = "patroni-live.yml"
 """The name of the file with the output of ``patronictl show-config``.
 

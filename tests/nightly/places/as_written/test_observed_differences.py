@@ -5,6 +5,7 @@ import shutil
 
 import pytest
 from checkout import CHECKOUT
+from many_entries import edit
 from program import outlast
 from skips import needs
 
@@ -17,7 +18,7 @@ def decisive_differences(tmp_path, cluster, command="true"):
     drill = {"workload": {"append": {"clients": 1, "rate": 5}}, "timeline": [step], "duration": 4}
     (tmp_path / "drill.json").write_text(json.dumps(drill))
     done = outlast("drill", str(tmp_path / "drill.json"), "--system", str(cluster), "--json", timeout_s=350)
-    assert done.out, done.err
+    assert "error" not in json.loads(done.out), done.err
     return {entry["yours"] for entry in json.loads(done.out)["differences"] if entry["decisive"]}
 
 
@@ -37,11 +38,10 @@ def test_a_setting_that_the_start_lost_and_a_directory_that_a_hook_used_are_deci
     prod = shutil.copytree(CLUSTERS / "repmgr", tmp_path / "prod")
     data = prod / "db2/var/lib/postgresql/15/main"
     data.mkdir(parents=True, exist_ok=True)
-    (data / "postgresql.auto.conf").write_text("primary_conninfo = 'host=db1 application_name=typo'\n")
-    for script in prod.glob("db?/etc/first-boot.sh"):
-        script.unlink()
+    (data / "postgresql.auto.conf").write_text("wal_receiver_timeout = 0\n")
+    edit(prod, "db2/etc/first-boot.sh", "standby clone", "--force standby clone")
     (prod / "db2/etc/repmgr/hook.sh").write_text("#!/bin/sh\nset -e\ndate > /var/backups/repmgr/at\n")
     with (prod / "db2/etc/repmgr.conf").open("a") as configuration:
         configuration.write("child_nodes_disconnect_command='/etc/repmgr/hook.sh'\n")
     found = decisive_differences(tmp_path, prod, "/etc/repmgr/hook.sh")
-    assert found == {"primary_conninfo", "your files lack /var/backups/repmgr"}
+    assert found == {"wal_receiver_timeout", "your files lack /var/backups/repmgr"}

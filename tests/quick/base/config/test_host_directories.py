@@ -76,7 +76,7 @@ def test_a_link_out_of_the_directory_and_an_ignored_directive_are_decisive(prod,
         {"db2/etc/systemd/system/patroni.service.d/a.conf": "[Service]\nLimitNOFILE=9999\nWatchdogSec=5\n"},
     )
     found = [line.removeprefix(f"{prod}/") for line in described(load_cluster(prod).differences)]
-    assert "db1/etc/outside: this link points out of the directory: the lab leaves it out" in found
+    assert "db1/etc/outside: this link points out of the directory: the lab leaves it out" in found[0]
     assert [line.split(": ")[:2] for line in found if "a.conf" in line] == [
         ["db2/etc/systemd/system/patroni.service.d/a.conf:3", "WatchdogSec"]
     ]

@@ -16,7 +16,13 @@ from outlast._internal.assess.report.exceptions import (
 from outlast._internal.assess.report.findings import by_severity, fails, is_intended_wait
 from outlast._internal.assess.report.labels import is_simulated, tested_failures_passed
 from outlast._internal.assess.report.wording import count, elapsed, listed, seconds
-from outlast._internal.base.lab_differences import ACCEPT_OPTION, SIMULATED_OPERATOR, decisive_summary
+from outlast._internal.base.lab_differences import (
+    OPERATOR_NAME,
+    SIMULATED_OPERATOR,
+    decisive_summary,
+    how_to_accept,
+    unaccepted,
+)
 from outlast._internal.results.history.assessment import AssessedFinding, Assessment, FindingKind
 from outlast._internal.results.history.coverage import TAKES_OVER, TOUR, is_tour_step
 from outlast._internal.results.report.review import counted
@@ -97,15 +103,18 @@ def overall_result(assessment: Assessment) -> str:
         return f"The review found {errors}; {_fixes(is_fixed, 1)}{_patch_caveat(assessment)}.{also}"
     if not assessment.tested:
         return "There is no verdict, because no failure was tested on a real cluster."
-    if differs and not assessment.differences_accepted:
+    still_open = (
+        [] if assessment.differences_accepted else unaccepted(assessment.differences, assessment.accepted)
+    )
+    if still_open:
         return (
-            f"There is no verdict: {differs}. Review the differences, and add {ACCEPT_OPTION} to get a verdict on "
-            "the lab as it is."
+            f"There is no verdict: {decisive_summary(still_open)}. Review the differences, and add "
+            f"{how_to_accept(still_open)} to get a verdict on the lab as it is."
         )
     if SIMULATED_OPERATOR in assessment.assumed and not assessment.differences_accepted:
         return (
             "There is no verdict: this cluster has no automatic failover, so its downtime depends on your operator. "
-            f"Add {ACCEPT_OPTION} to get a verdict with the simulated one."
+            f"Add --accept {OPERATOR_NAME} to get a verdict with the simulated one."
         )
     if not tested_failures_passed(assessment):
         if assessment.reasons:

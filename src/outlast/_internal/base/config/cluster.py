@@ -123,6 +123,10 @@ def _traits(info: ValidationInfo) -> SystemTraits:
     return traits_of(info.data["system"]) if "system" in info.data else SystemTraits()
 
 
+def _split_names(value: object) -> object:
+    return [name.strip() for name in value.split(",")] if isinstance(value, str) else value
+
+
 def _nodes(value: object, info: ValidationInfo) -> tuple[object, ...]:
     entries = _members(value, _traits(info).node_prefix, NODES_MAX)
     if not entries:
@@ -321,6 +325,9 @@ class ClusterSpec(Sectioned):
         default=False,
         description="let a run pass although the lab differs decisively from the imported files",
     )
+    accepted_differences: Annotated[
+        tuple[str, ...], BeforeValidator(_split_names, json_schema_input_type=str | list[str])
+    ] = Field(default=(), description="names of the differences that do not keep a run from passing")
     differences: tuple[LabDifference, ...] = Field(
         default=(),
         repr=False,

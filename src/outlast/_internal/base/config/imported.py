@@ -14,6 +14,7 @@ from outlast._internal.base.lab_differences import LabDifference
 _TEST_EQUIPMENT: Final = (
     *("name", "ports", "ports_if_free", "disks", "wal_disks", "clocks", "runtime", "network"),
     *("dataset", "dataset_rows", "sample_rows", "data", "extensions", "differences", "accept_differences"),
+    "accepted_differences",
 )
 """Settings that only prepare a lab for a test. Changes to them are not reported as differences from production."""
 

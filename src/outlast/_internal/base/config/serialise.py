@@ -27,5 +27,5 @@ def to_document(spec: DataclassInstance) -> dict[str, JsonValue]:
         spec, mode="json", by_alias=True, exclude=exclude
     )
     if isinstance(spec, ClusterSpec):
-        document["differences"] = [cast("JsonValue", entry.to_document()) for entry in spec.differences]
+        document["differences"] = [cast("JsonValue", entry.to_setting()) for entry in spec.differences]
     return document

@@ -128,7 +128,7 @@ async def _write(hosts: Sequence[CollectedHost], observed: ClusterFacts, top: Pa
     ]
     if lacking:
         (top / DIFFERENCES).write_text(
-            "".join(f"{json.dumps(difference.to_document())}\n" for difference in lacking)
+            "".join(f"{json.dumps(difference.to_setting())}\n" for difference in lacking)
         )
         notes += described(lacking)
     has_monitor = any(service.is_monitor for host in hosts for service in host.live.services)

@@ -34,7 +34,7 @@ def save(stack: Stack, directory: str) -> None:
     }
     files["hosts"] = HostFile("".join(_lines(stack)).encode())
     files[DIFFERENCES] = HostFile(
-        "".join(f"{json.dumps(difference.to_document())}\n" for difference in stack.differences).encode()
+        "".join(f"{json.dumps(difference.to_setting())}\n" for difference in stack.differences).encode()
     )
     if stack.live_settings:
         files[LIVE_SETTINGS] = stack.live_settings

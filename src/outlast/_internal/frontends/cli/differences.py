@@ -8,7 +8,13 @@ from typing import TYPE_CHECKING
 import click
 
 from outlast._internal.base.errors import ConfigError
-from outlast._internal.base.lab_differences import ACCEPT_OPTION, decisive_summary, described
+from outlast._internal.base.lab_differences import (
+    ACCEPT_OPTION,
+    decisive_summary,
+    described,
+    how_to_accept_in_run,
+    unaccepted,
+)
 from outlast._internal.frontends.cli.output import warn
 
 if TYPE_CHECKING:
@@ -17,7 +23,7 @@ if TYPE_CHECKING:
 accept_option = click.option(
     ACCEPT_OPTION,
     is_flag=True,
-    help="Let a run pass although its lab differs decisively from the imported files.",
+    help="Let a run pass although its lab differs decisively from the imported files, in any way.",
 )
 
 
@@ -30,15 +36,16 @@ def warn_of_differences(specs: Iterable[ClusterSpec]) -> None:
 def require_acceptance(*specs: ClusterSpec) -> None:
     """Warn of the differences between a lab and the user's files that could change a verdict.
 
-    Raises ConfigError if there are any, unless the user gave ``--accept-differences``.
+    Raises ConfigError if there are any, unless the user accepts them.
 
     No run can pass until the user accepts these differences. Commands such as ``outlast tune`` and ``outlast search``
     need passing runs, so they call this function first to avoid wasting minutes.
     """
     warn_of_differences(specs)
     for spec in specs:
-        if (summary := decisive_summary(spec.differences)) and not spec.accept_differences:
+        still_open = unaccepted(spec.differences, spec.accepted_differences)
+        if (summary := decisive_summary(still_open)) and not spec.accept_differences:
             raise ConfigError(
                 f"no run could pass, because {summary}",
-                hint=f"review the differences, and add {ACCEPT_OPTION} to test the lab as it is",
+                hint=f"review the differences, and add {how_to_accept_in_run(still_open)} to test the lab as it is",
             )

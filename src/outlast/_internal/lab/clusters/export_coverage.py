@@ -14,7 +14,13 @@ PRIORITIES: Final = "nodes.priority"
 TAGS: Final = "nodes.tags"
 
 _ALWAYS_HELD: Final = ("name", "system", "nodes", "dcs", "services", "subnet", "ports_if_free")
-_OF_AN_IMPORT: Final = ("differences", "accept_differences", "client_route", "production_manager")
+_OF_AN_IMPORT: Final = (
+    "differences",
+    "accept_differences",
+    "accepted_differences",
+    "client_route",
+    "production_manager",
+)
 _NO_PLACE: Final = "the exported files have no equivalent setting"
 _REASONS: Final = {
     **dict.fromkeys(("data", "dataset", "dataset_rows", "sample_rows"), "no data is exported"),

@@ -15,7 +15,7 @@ SYSTEM: Final = "as-written"
 ROUTE: Final = "entry"
 SETTABLE: Final = (
     *("name", "version", "user", "database", "dataset", "dataset_rows", "sample_rows", "data", "extensions"),
-    *("ports", "ports_if_free", "clocks", "bin", "differences", "accept_differences"),
+    *("ports", "ports_if_free", "clocks", "bin", "differences", "accept_differences", "accepted_differences"),
 )
 """The cluster file keys that the user may still set when a lab runs the user's own deployment files.
 

@@ -42,8 +42,9 @@ WHERE pg_current_wal_lsn() - (part[1] || '/0')::pg_lsn >= (('x' || part[2])::bit
 # Emit a message first, because pg_switch_wal() does nothing unless WAL was written since the last switch.
 _SWITCH: Final = "SELECT pg_switch_wal() FROM pg_logical_emit_message(false, 'outlast', '')"
 _ADVICE: Final = (
-    "Give every node that may be promoted the same archive_mode and archive_command, with the programs, "
-    "credentials and mounts that the command needs, also after a reboot. The server's log has the command's error. "
+    "The server's log has the command's error. Every node that may be promoted needs the same archive, with the "
+    "programs, credentials and mounts that its archive_command uses, also after a reboot. A directory must be shared "
+    "between the hosts, and pgBackRest needs its stanza there. "
     "Until this is fixed, WAL fills the primary's disk and backups miss new commits."
 )
 

@@ -7,11 +7,12 @@ from dataclasses import replace
 from typing import Final
 
 from outlast._internal.base.lab_differences import (
-    ACCEPT_OPTION,
     ReplacedPart,
     decisive_summary,
     described,
     differences_in,
+    how_to_accept_in_run,
+    open_differences,
 )
 from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
 from outlast._internal.results.checkers.consistency.stale_reads import WITHOUT_FAILOVER
@@ -31,9 +32,10 @@ def difference_findings(cluster: Mapping[str, object]) -> list[Finding]:
     if not (summary := decisive_summary(differences)):
         return []
     evidence = tuple(map(Evidence, described(differences)))
-    if cluster.get("accept_differences") is True:
+    if not (still_open := open_differences(cluster)):
         return [Finding(DIFFERENCES_CHECK, Verdict.PASS, f"{summary}; you accepted that", evidence=evidence)]
-    summary += f"; review the differences, and add {ACCEPT_OPTION} to get a verdict on the lab as it is"
+    option = how_to_accept_in_run(still_open)
+    summary += f"; review the differences, and add {option} to get a verdict on the lab as it is"
     return [Finding(DIFFERENCES_CHECK, Verdict.UNKNOWN, summary, evidence=evidence)]
 
 
@@ -58,8 +60,8 @@ def unless_replaced(finding: Finding, cluster: Mapping[str, object]) -> Finding:
     """
     if not _is_open_failure(finding, cluster):
         return finding
-    for difference in differences_in(cluster):
-        if difference.decisive and difference.replaces and _can_cause(difference.replaces, finding, cluster):
+    for difference in open_differences(cluster):
+        if difference.replaces and _can_cause(difference.replaces, finding, cluster):
             return _blaming_the_lab(finding, described([difference])[0])
     return finding
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Final, Literal
 
-from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.base.lab_differences import LabDifference, is_difference_name
 from outlast._internal.results.history.comparison import ComparedMeasure
 from outlast._internal.results.history.coverage import HostDuty
 from outlast._internal.results.history.diagnosis import QuotedLogLine, SuspectLine
@@ -333,4 +333,4 @@ DOWNTIME_KINDS: Final = frozenset(
 
 def accepted_names(accepted: Iterable[str]) -> list[str]:
     """Return the failures that the values of ``--accept`` name, in either form."""
-    return [value.removesuffix(DOWNTIME_SUFFIX) for value in accepted]
+    return [value.removesuffix(DOWNTIME_SUFFIX) for value in accepted if not is_difference_name(value)]

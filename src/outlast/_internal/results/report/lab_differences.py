@@ -61,6 +61,7 @@ def run_entries(
     ]
     entries += [
         {
+            "name": None,
             "file": None,
             "line": None,
             "yours": None,

@@ -88,5 +88,6 @@ def _etcd_spec(owner: ClusterSpec, members: Sequence[NodeSpec]) -> ClusterSpec:
         bin={name: path for name, path in owner.bin.items() if name == "etcd"},
         differences=owner.differences,
         accept_differences=owner.accept_differences,
+        accepted_differences=owner.accepted_differences,
     )
     return ETCD.replace(spec, ETCD.of(owner))

@@ -11,7 +11,7 @@ from outlast._internal.assess.planning.hints import is_workable
 from outlast._internal.base.config import to_document
 from outlast._internal.base.config.importers.base import Action, At, ImportNote
 from outlast._internal.base.config.importers.registry import IMPORTERS
-from outlast._internal.base.lab_differences import ACCEPT_OPTION, decisive_summary, described
+from outlast._internal.base.lab_differences import decisive_summary, described
 from outlast._internal.base.wording import plural
 from outlast._internal.deployment.formats.units import enabled_units
 from outlast._internal.deployment.loose.saving import read_saved_differences, save
@@ -146,7 +146,7 @@ def _report(imported: Imported) -> Iterator[str]:
     yield from (f"warning: {warning}" for warning in imported.warnings if warning.harmless)
     if summary := decisive_summary(imported.spec.differences):
         accepted = imported.spec.accept_differences
-        yield f"warning: {summary}{'' if accepted else f', so no run passes without {ACCEPT_OPTION}'}:"
+        yield f"warning: {summary}{'' if accepted else ', so no run passes until you accept each by its name'}:"
         yield from (f"  - {line}" for line in described(imported.spec.differences))
     if MANNER.verbose:
         yield from map(_note_line, imported.notes)

@@ -99,10 +99,6 @@ def _note_supplied(stack: Stack, service: HostService) -> None:
     if is_supplied and not service.has_own_unit:
         lab = f"the lab supplies one with Restart={unit.get('Restart', 'no')}"
         stack.differ(host.name, f"there is no {unit.name}.service", lab, decisive=False)
-    directory = unit.get("WorkingDirectory")
-    if directory.startswith("/") and not host.matching(f"{directory.rstrip('/')}/*"):
-        yours = f"{unit.name}.service cannot start without its WorkingDirectory, {directory}"
-        stack.differ(host.name, yours, "the lab assumes that it exists", decisive=False)
 
 
 def _note_directives(stack: Stack, service: HostService, live_settings: str) -> None:

@@ -5,13 +5,16 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Iterator
+from pathlib import PurePosixPath
 from typing import Final
 
+from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.deployment.commands import code_of
-from outlast._internal.deployment.hosts import Stack, StackHost
+from outlast._internal.deployment.hosts import SHARED, Stack, StackHost
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.stack.facts import host_facts
 from outlast._internal.places.as_written.production.settings import script_code, server_settings
+from outlast._internal.results.history.features import ARCHIVES
 
 _DEFAULT_REPOSITORY: Final = "/var/lib/pgbackrest"
 _PUSH: Final = re.compile(r"""((?:/[\w./-]*/)?pgbackrest)\s([^;&|"'\n]*\barchive-push\b[^;&|"'\n]*)""")
@@ -61,11 +64,27 @@ def _directories(stack: Stack, host: StackHost) -> Iterator[str]:
     yield from set(_WAL_FILE.findall(_archive_command(stack, host))).intersection(read)
 
 
+def unconfirmed_shares(stack: Stack) -> list[str]:
+    """Return the directories that the lab shares, although some database host does not list them as shared."""
+    nodes = [host for host in stack.hosts if host_facts(host)["port"]]
+    if len(nodes) < 2:
+        return []
+    unlisted = {path for host in nodes for path in _directories(stack, host) if not _is_listed(host, path)}
+    return [path for path in shared_directories(stack) if path in map(posixpath.normpath, unlisted)]
+
+
+def _is_listed(host: StackHost, path: str) -> bool:
+    return any(PurePosixPath(path).is_relative_to(top) for top in code_of(host.text(SHARED)).split())
+
+
 def note_shared_directories(stack: Stack) -> None:
-    """Record for the report that the lab's hosts share each WAL archive directory, since the user's hosts may not."""
-    for path in shared_directories(stack):
-        lab = "the lab's hosts share that directory; check that yours do"
-        stack.differ(stack.origin, f"WAL is archived in {path}", lab, decisive=False)
+    """Record each WAL archive that the lab's hosts share on a guess. If the user's do not, archiving fails there."""
+    for path in unconfirmed_shares(stack):
+        lab = f"the lab's hosts share that directory; if yours do, list it in each HOST{SHARED}"
+        yours = f"WAL is archived in {path}"
+        stack.differences.append(
+            LabDifference(file=stack.origin, yours=yours, lab=lab, decisive=False, duty=ARCHIVES)
+        )
 
 
 def _archive_command(stack: Stack, host: StackHost) -> str:

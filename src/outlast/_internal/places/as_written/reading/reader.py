@@ -320,7 +320,7 @@ def _document(
         "client_route": ROUTE,
         "stack": section,
         "differences": [
-            difference.to_document()
+            difference.to_setting()
             for difference in sorted(stack.differences, key=lambda difference: not difference.decisive)
         ],
     }

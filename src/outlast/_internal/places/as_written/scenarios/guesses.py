@@ -16,7 +16,7 @@ from outlast._internal.deployment.red_hat import red_hat_hosts
 from outlast._internal.deployment.services import STORES, running, services_of
 from outlast._internal.deployment.stack.facts import logins
 from outlast._internal.lab.interfaces.assessment import FailureMode
-from outlast._internal.places.as_written.production.archive import shared_directories
+from outlast._internal.places.as_written.production.archive import unconfirmed_shares
 from outlast._internal.places.as_written.production.observed import observed_roles
 
 _KILLS: Final = ("process_kill", "crash_loop")
@@ -104,7 +104,7 @@ def _roles(stack: Stack) -> Iterator[_Guess]:
 
 
 def _archives(stack: Stack) -> Iterator[_Guess]:
-    if directories := shared_directories(stack):
+    if directories := unconfirmed_shares(stack):
         yield _Guess(f"the lab shared the archive in {joined(directories)} between all hosts", _reads_archive)
 
 

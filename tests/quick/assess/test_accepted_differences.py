@@ -1,0 +1,81 @@
+"""Each difference has a name, and accepting one accepts no other."""
+
+import json
+import shutil
+from dataclasses import replace
+
+import pytest
+from checkout import CHECKOUT
+from many_entries import spec_of
+from program import outlast_in_process
+
+from outlast._internal.assess.coverage import _without_guessed_proofs
+from outlast._internal.assess.plan import plan_of as runnable_plan
+from outlast._internal.assess.request import AssessmentRequest
+from outlast._internal.assess.selection import FailureSelection
+from outlast._internal.assess.verdict import obstacles_to_pass
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.places.as_written.reading.reader import read_stack
+from outlast._internal.results.checkers.lab_differences import difference_findings
+from outlast._internal.results.history.coverage import HostDuty
+
+PATRONI = (CHECKOUT / "examples/patroni/patroni.yml").read_text()
+FENCE = "lab-postgresql-pre-promote"
+ARCHIVE = "lab-wal-is-archived-in-srv-wal-archive"
+
+
+def plan_of(*arguments):
+    done = outlast_in_process("assess", *map(str, arguments), "--dry-run", "--json")
+    assert done.out, done.err
+    return json.loads(done.out)
+
+
+def test_a_name_survives_other_edits_and_differs_between_files_that_start_something():
+    missing = LabDifference(file="db1/patroni.yml", line=3, yours="/opt/move.sh is missing", lab="it fails")
+    assert missing.name == replace(missing, file="db2/x.yml", line=9).name == "lab-opt-move-sh-is-missing"
+    timer = LabDifference(file="db1/fence.timer", yours="this file starts something", lab="it does not")
+    assert timer.name != replace(timer, file="db1/other.timer").name
+    long = replace(missing, yours="word " * 20)
+    assert len(long.name) < 64 and long.name != replace(long, yours=f"{long.yours}more").name
+
+
+def test_accepting_a_name_leaves_a_later_difference_open(tmp_path):
+    file = tmp_path / "patroni.yml"
+    file.write_text(PATRONI.replace("  basebackup:", "  pre_promote: /etc/fence.sh\n  basebackup:"))
+    files = (file, "--translate", "--accept", "lab-the-files-describe-only-one-node")
+    (obstacle,) = plan_of(*files)["obstacles"]
+    assert f"--accept {FENCE} " in obstacle
+    assert plan_of(*files, "--accept", FENCE)["obstacles"] == []
+    file.write_text(file.read_text().replace("  basebackup:", "  before_stop: /etc/stop.sh\n  basebackup:"))
+    plan = plan_of(*files, "--accept", FENCE)
+    assert len(plan["obstacles"]) == 1 and FENCE not in plan["obstacles"][0]
+    assert FENCE in {difference["name"] for difference in plan["differences"]}
+
+
+@pytest.mark.parametrize(("accepted", "verdict"), [(["lab-a"], "unknown"), (["lab-a", "lab-b"], "pass")])
+def test_a_run_passes_only_if_each_difference_is_accepted(accepted, verdict):
+    differences = [LabDifference(file="f", yours=name, lab="other").to_setting() for name in "ab"]
+    (finding,) = difference_findings({"differences": differences, "accepted_differences": accepted})
+    assert finding.verdict == verdict
+
+
+@pytest.mark.parametrize(("removed", "is_guess"), [("none", False), ("db3", True)])
+def test_an_archive_is_shared_on_a_guess_unless_every_node_lists_it(tmp_path, removed, is_guess):
+    prod = shutil.copytree(CHECKOUT / "benchmarks/detection_corpus/clusters/patroni", tmp_path / "prod")
+    (prod / removed / "etc/outlast/shared").unlink(missing_ok=True)
+    differences = read_stack([str(prod)]).differences
+    guesses = [(difference.name, difference.duty) for difference in differences if difference.duty]
+    assert guesses == [(ARCHIVE, "archives")] * is_guess
+
+
+@pytest.mark.parametrize(("accepted", "state"), [((), "untested"), ((ARCHIVE,), "proved")])
+def test_a_duty_that_a_guess_decides_is_untested_until_that_is_accepted(tmp_path, accepted, state):
+    prod = shutil.copytree(CHECKOUT / "benchmarks/detection_corpus/clusters/patroni", tmp_path / "prod")
+    (prod / "db1/etc/outlast/shared").unlink()
+    request = AssessmentRequest(
+        spec=spec_of(prod), seed=1, replay="", selection=FailureSelection(accepted=accepted)
+    )
+    plan = runnable_plan(request)
+    duties = [HostDuty("db2", "archives", "proved"), HostDuty("db3", "archives", "failed")]
+    assert [duty.state for duty in _without_guessed_proofs(duties, plan)] == [state, "failed"]
+    assert bool(obstacles_to_pass(plan)) == (state == "untested")
