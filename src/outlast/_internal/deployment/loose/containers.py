@@ -34,6 +34,7 @@ from outlast._internal.deployment.loose.addressed_project import (
 from outlast._internal.deployment.loose.files import TRANSLATE, LooseFile
 from outlast._internal.deployment.loose.site import LooseSite, ServerContainer, enable
 from outlast._internal.deployment.loose.stores import supply_store
+from outlast._internal.deployment.model.pgbouncer import pgbouncer_in
 
 BUILD_STEPS: Final = "the RUN steps of its Dockerfile"
 """The value of ``LabDifference.yours`` for a container whose image has more than the lab's host."""
@@ -60,6 +61,7 @@ _STAND_INS: Final = {
     **{f"/usr/local/sbin/{name}": "true" for name in ("apt", "apt-get", "apk", "pip", "pip3")},
 }
 """The shell code that stands in for each tool that images usually have."""
+_PGBOUNCER_USER: Final = re.compile(r"""\bpgbouncer\b[^;&|\n]*? (?:-u *|--user[ =])["']?([a-z_][\w-]*)""")
 _RESTART: Final = {"always": "always", "unless-stopped": "always", "on-failure": "on-failure"}
 _UNDERSTOOD: Final = re.compile(
     r"image|build|command|entrypoint|environment|env_file|volumes|networks|links|hostname|container_name|restart"
@@ -387,7 +389,7 @@ class _ContainerHost:
         self._supply_start(config, files)
         self._supply_tools()
         self._supply_users()
-        self._supply_unit(config)
+        self._supply_unit(config, self._user(files.get(config)))
 
     def _rendered(self, file: LooseFile) -> LooseFile:
         """Return a program's file with its variables filled in, if the container passes it through envsubst."""
@@ -448,13 +450,25 @@ class _ContainerHost:
             lab = "the lab does not run them" + (f", but creates {', '.join(added)}" if added else "")
             self._differ(BUILD_STEPS, lab, "build", decisive=False)
 
-    def _supply_unit(self, config: str) -> None:
+    def _user(self, config: LooseFile | None) -> str:
+        """Return the user that runs the container's command.
+
+        No program can switch users in a lab, and PgBouncer exits if it notices. It starts as its final user instead.
+        """
+        if self.program != "pgbouncer":
+            return "root" if self.program == "haproxy" else "postgres"
+        if option := self.container.find(_PGBOUNCER_USER):
+            return option.match[1]
+        stated = pgbouncer_in(config.source).value("user") if config else ""
+        return stated if re.fullmatch(r"[\w-]+", stated) else "postgres"
+
+    def _supply_unit(self, config: str, user: str) -> None:
         container = self.container
         policy = container.text("restart")
         restart = _RESTART.get((policy or "").partition(":")[0], "no")
         if policy and restart == "no" and policy.lower() not in ("no", "none", "never", "false"):
             raise policy.at.error("restart must be no, always, on-failure or unless-stopped")
-        unit = f"[Service]\nUser={'root' if self.program == 'haproxy' else 'postgres'}\nEnvironmentFile={_VARIABLES}\n"
+        unit = f"[Service]\nUser={user}\nEnvironmentFile={_VARIABLES}\n"
         unit += f"ExecStart={_START} {quote(config)}\nRestart={restart}\nRestartSec=1\nStartLimitBurst=0\n"
         # As in a container, all processes die with the main one.
         unit += "KillMode=mixed\nTimeoutStopSec=10\n"

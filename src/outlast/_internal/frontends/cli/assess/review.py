@@ -109,6 +109,8 @@ def show_next_command(review: FileReviews, sources: Sequence[str], options: Asse
     words = ["outlast", "assess", *(argument(Path(source)) for source in sources)]
     if options.cluster or review.clusters[1:]:
         words += ["--cluster", quote(review.clusters[0].name)]
-    words += [f"--ignore {quote(rule)}" for rule in options.ignore]
+    repeated = {"-i": options.inventory, "-e": options.extra_vars, "--ignore": options.ignore}
+    for option, values in repeated.items():
+        words += [f"{option} {quote(value)}" for value in values]
     OUT.print(literal_text("A review does not test a failover. To plan that test, run:"))
     OUT.print(literal_text(f"  {' '.join(words)} --dry-run"), soft_wrap=True)

@@ -29,7 +29,7 @@ _OF_A_FILE: Final = re.compile(
 _OF_THE_LAB: Final = re.compile(
     r"(ModuleNotFound|Import)Error|No module named|Can not find suitable|error: cannot run|command not found"
     r"|error while loading shared|No space left|Cannot allocate memory|not supported by this build"
-    r"|could not find user|cannot find (user|group) id|invalid (user|group):"
+    r"|could not find user|cannot find (user|group) id|invalid (user|group):|set[ug]id\(\) failed to work"
 )
 _CANNOT_START: Final = re.compile(
     r'FATAL: +(configuration file ".*" contains errors'
@@ -38,7 +38,7 @@ _CANNOT_START: Final = re.compile(
 """Matches the PostgreSQL start-up errors on which Outlast gives up. Otherwise Patroni would retry for ever."""
 _REFUSAL_LINE: Final = re.compile(
     r"(?im)^.*(?:broken auth file|login failed|pooler error|no such (?:user|database)|cannot do \w+ auth"
-    r"|authentication failed|pg_hba\.conf|pool_passwd|pool_hba|auth_query).*"
+    r"|authentication failed|pg_hba\.conf (?:entry|rejects)|pool_passwd|pool_hba|auth_query).*"
 )
 _BROKEN_AUTH_FILE: Final = "broken auth file"
 _LACKS_V2_API: Final = re.compile(r"/v2: .*404 page not found.*\n.*waiting on etcd")
