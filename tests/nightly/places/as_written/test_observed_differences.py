@@ -11,6 +11,12 @@ from skips import needs
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(400)]
 CLUSTERS = CHECKOUT / "benchmarks/detection_corpus/clusters"
+HOOK = """#!/bin/sh
+date > /var/backups/repmgr/at
+in-pipeline | cat
+silenced 2>/dev/null
+if false; then never-tried; fi
+"""
 
 
 def decisive_differences(tmp_path, cluster, command="true"):
@@ -34,14 +40,19 @@ def test_a_lab_has_no_unrecorded_change(tmp_path, name):
 
 
 @needs("ip", "repmgr", "pgbouncer", "sshd")
-def test_a_setting_that_the_start_lost_and_a_directory_that_a_hook_used_are_decisive(tmp_path):
+def test_a_lost_setting_and_what_a_hook_really_lacked_are_decisive(tmp_path):
     prod = shutil.copytree(CLUSTERS / "repmgr", tmp_path / "prod")
     data = prod / "db2/var/lib/postgresql/15/main"
     data.mkdir(parents=True, exist_ok=True)
     (data / "postgresql.auto.conf").write_text("wal_receiver_timeout = 0\n")
     edit(prod, "db2/etc/first-boot.sh", "standby clone", "--force standby clone")
-    (prod / "db2/etc/repmgr/hook.sh").write_text("#!/bin/sh\nset -e\ndate > /var/backups/repmgr/at\n")
+    (prod / "db2/etc/repmgr/hook.sh").write_text(HOOK)
     with (prod / "db2/etc/repmgr.conf").open("a") as configuration:
         configuration.write("child_nodes_disconnect_command='/etc/repmgr/hook.sh'\n")
-    found = decisive_differences(tmp_path, prod, "/etc/repmgr/hook.sh")
-    assert found == {"wal_receiver_timeout", "your files lack /var/backups/repmgr"}
+    found = decisive_differences(tmp_path, prod, "/etc/repmgr/hook.sh 2>/dev/null")
+    assert found == {
+        "wal_receiver_timeout",
+        "your files lack /var/backups/repmgr",
+        "in-pipeline is missing",
+        "silenced is missing",
+    }

@@ -65,7 +65,8 @@ class StackFacts(TypedDict):
             selected none.
         patch: The diffs that are applied to the lab's copies of the files, by path. They hold an assessment's fix.
         gap: Something that the lab lacks or had to guess, such as a missing script, or "". It may cause a failure
-            that production would not have. If there are several gaps, this is the first that Outlast recorded.
+            that production would not have. If there are several gaps, this is the first that Outlast recorded. A run
+            that ends normally blames only the gaps that it has met.
         unobserved: What ``outlast collect`` did not observe on the real hosts, or "".
         versions: The versions of the lab's programs. They are added when the lab is created.
         manager: The cluster manager: its system's name, or ``streaming`` if there is none. Among

@@ -10,8 +10,15 @@ from functools import partial
 from pathlib import PurePosixPath
 from typing import Final
 
+from outlast._internal.base.lab_differences import MISSING
 from outlast._internal.base.secrets.variables import detached_secrets
-from outlast._internal.deployment.commands import code_of, command_lines, invocations, without_comments
+from outlast._internal.deployment.commands import (
+    ProgramCall,
+    code_of,
+    command_lines,
+    invocations,
+    without_comments,
+)
 from outlast._internal.deployment.formats.addresses import ADDRESS, host_and_port
 from outlast._internal.deployment.formats.consul import read_entries, with_switch_instead
 from outlast._internal.deployment.formats.settings import FileSetting
@@ -30,6 +37,7 @@ from outlast._internal.places.as_written.differences.haproxy_gaps import (
 from outlast._internal.places.as_written.differences.lone_gaps import NO_ANSWER, NO_SCRIPT
 from outlast._internal.places.as_written.differences.memory_gaps import fit_memory
 from outlast._internal.places.as_written.production.entry import virtual_addresses
+from outlast._internal.places.as_written.sandbox.script_marks import is_traced
 from outlast._internal.places.as_written.software.packages import provider_of
 from outlast._internal.places.as_written.software.programs import is_fetched, layers, locate
 from outlast._internal.postgres.builds.fetch_consent import is_fetch_allowed
@@ -93,7 +101,7 @@ def note_gaps(stack: Stack) -> None:
                 and b"\0" not in file.content
                 and not re.search(r"(pass(wd)?|userlist.txt|/hosts|known_hosts)$", path)
             ):
-                _note_commands(stack, host, file, commands)
+                _note_commands(stack, host, file, commands, path)
                 if file.origin not in parsed:
                     _note_references(stack, host, file, known)
                 fitted, lowered = fit_memory(stack, file)
@@ -114,18 +122,20 @@ def note_gaps(stack: Stack) -> None:
 
 
 def _note_commands(
-    stack: Stack, host: StackHost, file: HostFile, commands: Sequence[FileSetting] = ()
+    stack: Stack, host: StackHost, file: HostFile, commands: Sequence[FileSetting] = (), path: str = ""
 ) -> None:
     """Record the programs that a file runs and the lab lacks.
 
     `commands` are the commands in the host's keepalived configuration. Only those that come from `file` are checked.
+    If the file is a traced script at `path`, a run shows which plain commands it lacks.
     """
     code = code_of(file.text)
     functions = re.findall(r"(?m)^[ \t]*(?:function\s+|(?=[\w-]+\s*\(\)))([\w-]+)", code)
     lines = [(line.line, line.text) for line in command_lines(file.text)]
     lines += [(command.line or 1, command.text) for command in commands if command.file == file.origin]
     for number, command in lines:
-        for program in (invocation.program for invocation in invocations(command)):
+        for call in invocations(command):
+            program = call.program
             if _CLOUD_PROGRAMS.fullmatch(PurePosixPath(program).name):
                 stack.differ(
                     file.origin,
@@ -134,13 +144,27 @@ def _note_commands(
                     line=number,
                 )
             elif program not in functions and not _exists(host, program):
-                path = PurePosixPath(program)
-                if _will_be_fetched(path):
-                    stack.to_fetch.add(path.name)
+                if _will_be_fetched(PurePosixPath(program)):
+                    stack.to_fetch.add(PurePosixPath(program).name)
                 elif any(secret.startswith(program) for secret in detached_secrets(file.text)):
                     stack.differ(file.origin, _DETACHED_SECRET, "the command fails in the lab", line=number)
-                else:
-                    stack.differ(file.origin, f"{program} is missing", _without(path), line=number)
+                elif not _would_be_seen(host, path, number, call):
+                    stack.differ(file.origin, program + MISSING, missing_program_effect(program), line=number)
+
+
+def _would_be_seen(host: StackHost, path: str, line: int, call: ProgramCall) -> bool:
+    """Return whether a run would show that a script has tried a missing command.
+
+    A pipeline or a substitution hides the exit code, which leaves only the shell's message. If the script discards that
+    too, the command must be reported in advance, unless its capitals show that it is a word of SQL.
+    """
+    if call.sudo_user or call.is_wrapped or re.search("[/.]", call.program) or not is_traced(host, path):
+        return False
+    script = host.text(path)
+    text = script.split("\n")[line - 1]
+    hides_code = re.search(r"(?<!\|)\|(?!\|)|\$\(|`", text)
+    hides_message = re.search(r"[2&]>", text) or re.search(r"\bexec\b.*[2&]>", script)
+    return call.program.isupper() or not (hides_code and hides_message)
 
 
 def _will_be_fetched(program: PurePosixPath) -> bool:
@@ -149,8 +173,9 @@ def _will_be_fetched(program: PurePosixPath) -> bool:
     return bool(is_command and provider_of(program.name) and is_fetch_allowed() and locate("apt-get"))
 
 
-def _without(program: PurePosixPath) -> str:
+def missing_program_effect(name: str) -> str:
     """Return what a missing program means for the lab."""
+    program = PurePosixPath(name)
     if provider := provider_of(program.name):
         return f"the command fails in the lab until you run outlast install {provider}"
     is_script = program.suffix in (".sh", ".py") or program.is_relative_to("/etc")
@@ -173,7 +198,7 @@ def _note_references(stack: Stack, host: StackHost, file: HostFile, known: set[s
             and not host.matching(f"*{included[1]}")
             and not _exists(host, included[1])
         ):
-            differ(f"{included[1]} is missing", "the lab cannot include it")
+            differ(included[1] + MISSING, "the lab cannot include it")
 
 
 def _is_absent(stack: Stack, known: set[str], name: str) -> bool:
@@ -199,9 +224,15 @@ def _advertise_etcd(stack: Stack) -> None:
                 stack.differ(host.name, yours, "the lab states it", decisive=False)
 
 
+def is_provided(program: str) -> bool:
+    """Return whether every host of a lab has a program."""
+    parent, _, name = program.rpartition("/")
+    return bool(_SUPPLIED.fullmatch(name) or ((not parent or parent.endswith("bin")) and locate(name)))
+
+
 def _exists(host: StackHost, program: str) -> bool:
     parent, _, name = program.rpartition("/")
-    if _SUPPLIED.fullmatch(name) or ((not parent or parent.endswith("bin")) and locate(name)):
+    if is_provided(program):
         return True
     if not parent and "." in name and host.matching(f"*/{name}"):  # a script in the working directory
         return True

@@ -62,7 +62,14 @@ def unit_log(unit: Unit) -> str:
 @cache
 def script_watch() -> ScriptWatch:
     """Return the host's one watcher of scripts."""
-    return ScriptWatch(lambda record: os.write(1, f"{TRACE_LOG}\t{record}\n".encode()))
+    return ScriptWatch(
+        lambda record: os.write(1, f"{TRACE_LOG}\t{record}\n".encode()), on_discarded=_note_missing_command
+    )
+
+
+def _note_missing_command(line: str) -> None:
+    if missing := _NOT_FOUND.search(line[-200:]):
+        log(UNSUPPORTED, missing[0])
 
 
 def log(name: str, text: str) -> None:
@@ -71,8 +78,8 @@ def log(name: str, text: str) -> None:
         os.write(1, f"{name}\t{line[:2000]}\n".encode(errors="replace"))
         if name not in (UNSUPPORTED, "systemd", "ssh"):
             script_watch().note_output(line)
-        if name != UNSUPPORTED and (missing := _NOT_FOUND.search(line[-200:])):
-            log(UNSUPPORTED, missing[0])
+        if name != UNSUPPORTED:
+            _note_missing_command(line)
 
 
 @cache

@@ -140,10 +140,20 @@ class WatchedCall:
 
 
 class ScriptWatch:
-    """Turns the marks in a directory into one line of JSON for each call."""
+    """Turns the marks in a directory into one line of JSON for each call.
 
-    def __init__(self, write: Callable[[str], object], directory: str = MARKS) -> None:
+    Args:
+        on_discarded: Called with each line of error output that a script's caller would have discarded.
+    """
+
+    def __init__(
+        self,
+        write: Callable[[str], object],
+        directory: str = MARKS,
+        on_discarded: Callable[[str], None] = lambda _line: None,
+    ) -> None:
         self._write = write
+        self._on_discarded = on_discarded
         self._directory = Path(directory)
         self._errors = -1
         self._partial_line = b""
@@ -223,6 +233,7 @@ class ScriptWatch:
             lines, _, self._partial_line = text.rpartition(b"\n")
             for line in lines.decode(errors="replace").splitlines():
                 self.note_output(line)
+                self._on_discarded(line)
 
     def _read_marks(self) -> None:
         try:

@@ -22,10 +22,8 @@ from outlast._internal.base.config.drill import DrillSpec
 from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import ClusterError, StalledError
 from outlast._internal.base.lab_differences import FAILING_ARCHIVER, LAB_GAP, LabDifference
-from outlast._internal.base.secrets import hide
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.drill.faults.base import Fault
-from outlast._internal.drill.run.node_logs import end_of
 from outlast._internal.drill.run.stored_configuration import known_secrets
 from outlast._internal.drill.workloads.config import CLIENT_HOST, WorkerConfig
 from outlast._internal.lab.clusters.lookup import write_spec
@@ -37,16 +35,17 @@ from outlast._internal.lab.interfaces.hops import StuckHop
 from outlast._internal.lab.interfaces.kept_probes import keeping_probes
 from outlast._internal.lab.interfaces.patience import probing
 from outlast._internal.lab.interfaces.wait import accepted, wait_for, wait_until_ready
-from outlast._internal.places.as_written.guest.journal import FAILED, UNSUPPORTED
+from outlast._internal.places.as_written.guest.journal import FAILED
 from outlast._internal.places.as_written.guest.script_watch import TRACE_LOG
 from outlast._internal.places.as_written.production.named_features import NamedFeatures
 from outlast._internal.places.as_written.running import archiver, faults, rejoin, returning_services
 from outlast._internal.places.as_written.running.control import HostControl
 from outlast._internal.places.as_written.running.entries import probed_entries
 from outlast._internal.places.as_written.running.hop_layout import current_layout
+from outlast._internal.places.as_written.running.met_differences import MetDifferences
 from outlast._internal.places.as_written.running.runbook import LabRunbook
 from outlast._internal.places.as_written.running.server_review import server_review_notes
-from outlast._internal.places.as_written.sandbox import directory_use, host_secrets, hosts
+from outlast._internal.places.as_written.sandbox import host_secrets, hosts
 from outlast._internal.places.as_written.sandbox.script_calls import TracedHost, read_calls
 from outlast._internal.places.as_written.section import ROUTE
 from outlast._internal.postgres.features.primary import PrimarySession
@@ -430,8 +429,9 @@ class StackCluster(HostControl, FeaturedServers):
             await work
         finally:
             self._recordings = None
-        self._note_unsupported()
-        await asyncio.to_thread(self._note_used_directories)
+        met = MetDifferences(self)
+        self.add_differences(await asyncio.to_thread(met.differences))
+        self.run_notes = {**self.run_notes, LAB_GAP: await asyncio.to_thread(met.gap)}
         await self.note_failing_archivers()
 
     async def _note_server(self, node: str, recordings: Path) -> None:
@@ -462,31 +462,6 @@ class StackCluster(HostControl, FeaturedServers):
         ]
         self.add_differences(failures)
         return failures
-
-    def _note_unsupported(self) -> None:
-        """Record a ``LabDifference`` for each host on which a script used a command or option that the lab lacks."""
-        added = [
-            LabDifference(
-                file=name,
-                yours=f"a script ran {self._last_command(log)}",
-                lab="the lab does not support that",
-            )
-            for name in self.facts["hosts"]
-            if (log := self.log_files(name).get(UNSUPPORTED))
-        ]
-        self.add_differences(added)
-
-    def _note_used_directories(self) -> None:
-        supplied = {name: directory_use.load(self.lab.hosts[name].folder) for name in self.facts["hosts"]}
-        calls = self.script_calls(now_ns(), ()) if any(supplied.values()) else []
-        for name, directories in supplied.items():
-            called = {call.path for call in calls if call.host == name}
-            root = hosts.root_of(self.lab, name)
-            self.add_differences(directory_use.used_directories(directories, root, called))
-
-    def _last_command(self, log: Path) -> str:
-        command = end_of(log).decode().splitlines()[-1].split(" ", 2)[-1]
-        return hide(command, self.script_secrets())
 
     def add_differences(self, added: Iterable[LabDifference]) -> None:
         """Record differences that only a running lab shows, for this run and later ones."""

@@ -16,6 +16,8 @@ FILE: Final = "directories.json"
 
 def load(folder: Path) -> list[SuppliedDirectory]:
     """Return the supplied directories that only commands need."""
+    if not (folder / FILE).exists():  # an earlier release started the lab
+        return []
     supplied = map(SuppliedDirectory.from_document, json.loads((folder / FILE).read_text()))
     return [directory for directory in supplied if directory.commands_in]
 

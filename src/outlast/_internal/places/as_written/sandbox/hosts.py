@@ -29,6 +29,7 @@ from outlast._internal.places.as_written.production.directories import supplied_
 from outlast._internal.places.as_written.production.entry import virtual_addresses
 from outlast._internal.places.as_written.sandbox import (
     directory_use,
+    gap_evidence,
     host_secrets,
     roots,
     script_marks,
@@ -124,12 +125,14 @@ async def make_hosts(lab: Lab, stack: Stack, builds: Mapping[str, programs.HostP
     await _ip(lab, [f"address add {free(network)} dev {BRIDGE}" for network in networks])
     authority = Authority(virtual) if any(map(roots.tls_paths, stack.hosts)) else None
     shared = await _make_shared(lab, stack)
+    traced = {}
     for host in stack.hosts:
         if authority:
             roots.supply_certificates(host, stack, authority)
-        await _make_host(lab, host, stack, builds[host.name], routes, shared)
+        traced[host.name] = await _make_host(lab, host, stack, builds[host.name], routes, shared)
         if authority:
             await lab.hosts[host.name].put(store.CERTIFICATE, authority.issue(host.address))
+    gap_evidence.save(lab.folder, gap_evidence.gaps_of(stack, traced))
     clients = await lab.add_host(CLIENT_HOST, str(client.ip))
     await _ip(clients, _network("eth0", [client], routes))
     if authority:
@@ -184,7 +187,8 @@ async def _make_host(
     builds: programs.HostPrograms,
     routes: list[str],
     shared: dict[str, Path],
-) -> None:
+) -> list[str]:
+    """Create a host, and return the paths of the scripts that it traces."""
     made = await lab.add_host(host.name, host.address, power=False)
     root, data = made.folder / firmware.ROOT, host_facts(host)["data"]
     await _make_disk(lab, root)
@@ -205,8 +209,8 @@ async def _make_host(
         links[shares.ACCESS] = Path(shares.MOUNTED)
         links[path] = Path(shares.ACCESS, source.name)
     await made.put(host_secrets.FILE, json.dumps(host_secrets.secrets_of(own)).encode())
-    scripts = [script.to_document() for script in script_marks.mark_scripts(own)]
-    await made.put(script_marks.SOURCES, json.dumps(scripts).encode())
+    scripts = script_marks.mark_scripts(own)
+    await made.put(script_marks.SOURCES, json.dumps([script.to_document() for script in scripts]).encode())
     roots.write_root(root_of(lab, host.name), own, links)
     plan = SealPlan(
         layers=list(map(str, programs.layers())),
@@ -219,6 +223,7 @@ async def _make_host(
     )
     await made.put(firmware.PLAN, json.dumps(plan).encode())
     await made.put("enter", programs.client_script().encode(), 0o700)
+    return [script.path for script in scripts]
 
 
 def _network(device: str, addresses: Sequence[IPv4Interface], routes: Sequence[str]) -> list[str]:

@@ -115,6 +115,14 @@ def mark_scripts(host: StackHost) -> list[MarkedScript]:
     return scripts
 
 
+def is_traced(host: StackHost, path: str) -> bool:
+    """Return whether a lab will follow the script at `path`."""
+    if not host.origin_of(path):
+        return False
+    copy = replace(host, files=dict(host.files), expected={})
+    return any(script.path == path for script in mark_scripts(copy))
+
+
 def marked_text(script: MarkedScript, descriptor: int, directory: str = MARKS) -> str:
     """Return a script with its marks, or unchanged if they are not known to be safe in it."""
     code = re.sub(r"(?m)^[ \t]*#.*", "", script.text)

@@ -1,0 +1,107 @@
+"""Finds the differences from the user's files that only a run shows: what its scripts really tried and used."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from functools import cached_property
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.lab_differences import MISSING, LabDifference
+from outlast._internal.base.secrets import hide
+from outlast._internal.deployment.commands import invocations
+from outlast._internal.drill.run.node_logs import end_of
+from outlast._internal.places.as_written.differences.gaps import is_provided, missing_program_effect
+from outlast._internal.places.as_written.guest.journal import UNSUPPORTED
+from outlast._internal.places.as_written.sandbox import directory_use, gap_evidence, hosts
+from outlast._internal.results.history.scripts import NOT_FOUND, TracedCall
+
+if TYPE_CHECKING:
+    from outlast._internal.places.as_written.running.cluster import StackCluster
+
+_NOT_FOUND: Final = re.compile(r"(\S+): (?:command )?not found")
+_PATH: Final = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin")
+
+
+class MetDifferences:
+    """Reads the logs and the script traces of a lab whose run has ended."""
+
+    def __init__(self, cluster: StackCluster) -> None:
+        self._cluster = cluster
+        self._hosts = list(cluster.facts["hosts"])
+
+    def differences(self) -> list[LabDifference]:
+        """Return the commands that were missing or unsupported, and the supplied directories that were used."""
+        return [*self._missing_commands, *self._unsupported_commands(), *self._used_directories()]
+
+    def gap(self) -> str:
+        """Return the first gap that the run has met and the user has not accepted, or ""."""
+        gaps = gap_evidence.load(self._cluster.lab.folder)
+        called = {call.path for call in self._calls}
+        logs = self._all_logs() if any(gap.hook for gap in gaps) else ""
+        met = [*(gap.difference for gap in gaps if gap.was_met(called, logs)), *self._missing_commands]
+        accepted = self._cluster.spec.accepted_differences
+        return next((gap_evidence.note_of(gap) for gap in met if gap.name not in accepted), "")
+
+    @cached_property
+    def _calls(self) -> list[TracedCall]:
+        return self._cluster.script_calls(now_ns(), self._secrets)
+
+    @cached_property
+    def _secrets(self) -> list[str]:
+        return self._cluster.script_secrets()
+
+    def _all_logs(self) -> str:
+        paths = [path for host in self._hosts for path in self._cluster.log_files(host).values()]
+        return "\n".join(end_of(path).decode(errors="replace") for path in paths)
+
+    def _refused(self, host: str) -> list[str]:
+        """Return the distinct lines of a host's log of commands that were not found, or that the lab refused."""
+        log = self._cluster.log_files(host).get(UNSUPPORTED)
+        lines = end_of(log).decode(errors="replace").splitlines() if log else []
+        return list(
+            dict.fromkeys(hide(line.split(" ", 2)[-1], self._secrets) for line in lines if line[:1].isdigit())
+        )
+
+    @cached_property
+    def _missing_commands(self) -> list[LabDifference]:
+        """The commands that a script tried and the lab lacks. One that is only off the script's PATH is no gap."""
+        return [
+            LabDifference(file=host, yours=program + MISSING, lab=missing_program_effect(program))
+            for host in self._hosts
+            for program in dict.fromkeys(self._not_found(host))
+            if not self._has(host, program)
+        ]
+
+    def _not_found(self, host: str) -> Iterator[str]:
+        for line in self._refused(host):
+            if missing := _NOT_FOUND.fullmatch(line):
+                yield missing[1]
+        for call in self._calls:  # a script may discard the shell's message
+            for step in call.steps if call.host == host else ():
+                if step.exit_code == NOT_FOUND and not step.error_output:
+                    yield from (called.program for called in list(invocations(step.text))[-1:])
+
+    def _has(self, host: str, program: str) -> bool:
+        paths = (Path(directory, program) for directory in _PATH)
+        return is_provided(program) or any(
+            self._cluster.path_on_this_machine(host, path).exists() for path in paths
+        )
+
+    def _unsupported_commands(self) -> Iterator[LabDifference]:
+        for host in self._hosts:
+            for line in self._refused(host):
+                missing = _NOT_FOUND.fullmatch(line)
+                if not missing or self._has(host, missing[1]):
+                    yield LabDifference(
+                        file=host, yours=f"a script ran {line}", lab="the lab does not support that"
+                    )
+
+    def _used_directories(self) -> Iterator[LabDifference]:
+        lab = self._cluster.lab
+        for host in self._hosts:
+            called = {call.path for call in self._calls if call.host == host}
+            supplied = directory_use.load(lab.hosts[host].folder)
+            yield from directory_use.used_directories(supplied, hosts.root_of(lab, host), called)
