@@ -303,8 +303,8 @@ def test_a_refusal_first_offers_to_test_what_the_deployer_builds(case):
 
 
 def test_the_root_of_an_ansible_project_first_gets_the_command_that_renders_it():
-    write(Path(), PLAYBOOK | {"remove.yml": "- hosts: pg_nodes\n"})
-    done = outlast_in_process("assess", ".")
+    write(Path(), PLAYBOOK | {"remove.yml": "- hosts: pg_nodes\n", "group_vars/all.yml": "patroni_ttl: 30\n"})
+    done = outlast_in_process("assess", ".", "--dry-run")
     assert next(line for line in done.err.splitlines() if line.startswith("  ")).strip() == RENDER
 
 
@@ -387,10 +387,10 @@ def notes_beside_a_cluster(files):
 
 def test_a_playbook_beside_a_cluster_is_one_note_with_an_unbroken_command():
     (note,) = notes_beside_a_cluster({f"reports/{name}": text for name, text in PLAYBOOK.items()})
-    assert (note.severity, note.file) == ("note", "reports/roles/cluster/templates/node.yml.j2")
+    assert (note.severity, note.file) == ("note", "reports/site.yml")
     done = outlast_in_process("assess", ".", "--review-only")
     assert done.code == 0
-    assert RENDER in map(str.strip, done.out.splitlines())
+    assert "outlast assess reports/site.yml -i reports/production" in map(str.strip, done.out.splitlines())
 
 
 @pytest.mark.parametrize(

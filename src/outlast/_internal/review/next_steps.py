@@ -85,6 +85,14 @@ def instead_of_translating(sources: Sequence[str], is_workable: IsWorkable | Non
     return ""
 
 
+def refuse_ansible_project(sources: Sequence[str], is_workable: IsWorkable | None) -> None:
+    """Raise ConfigError for a directory with a playbook and its own templates, which a translation would ignore."""
+    if len(sources) == 1 and Path(sources[0]).is_dir():
+        found = _described(sources, is_workable)
+        if found[0].kind == "playbook" and found[0].holds_settings:
+            raise _refusal(sources, found, is_workable)
+
+
 def choice_of_cluster(found: UserClusters, is_workable: IsWorkable, *, translate: bool) -> ConfigError:
     """Return the error for several clusters. It recommends the likeliest one that a lab can run."""
     names = [cluster.name for cluster in found.whole]
@@ -187,7 +195,9 @@ def _described(sources: Sequence[str], is_workable: IsWorkable | None) -> list[U
     around = describe(list(dict.fromkeys([*files, *_files_in(_project_of(parts[0].path))])), is_workable)
     own = [item for item in around if item.file in files]
     whole = [
-        item for item in around if item.kind in ("ansible", "helm", "compose") or not found[0].is_deployment
+        item
+        for item in around
+        if item.kind in ("playbook", "ansible", "helm", "compose") or not found[0].is_deployment
     ]
     if parts[0].role == "inventory" and found[0].is_deployment:
         return own or found  # keep the user's inventory, because another one would name other hosts

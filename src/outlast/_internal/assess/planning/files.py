@@ -19,7 +19,12 @@ from outlast._internal.assess.sources.playbooks import rendered_sources
 from outlast._internal.base.interrupts import interruptible
 from outlast._internal.places.as_written.section import SYSTEM, facts_of
 from outlast._internal.results.history.review import ReviewItem
-from outlast._internal.review.next_steps import choice_of_cluster, instead_of_translating, naming_next_steps
+from outlast._internal.review.next_steps import (
+    choice_of_cluster,
+    instead_of_translating,
+    naming_next_steps,
+    refuse_ansible_project,
+)
 from outlast._internal.translate.assessed_cluster import AssessedCluster
 from outlast._internal.translate.evidence import ImportOptions
 
@@ -39,6 +44,8 @@ async def read_cluster(
         found = own_files(sources)
         if found and arguments.cluster is None and len(found.whole) > 1:
             raise choice_of_cluster(found, is_workable, translate=arguments.translate)
+        if found and not found.clusters and not arguments.translate and not arguments.format_:
+            refuse_ansible_project(sources, is_workable)
         review = review_for_lab(
             found, arguments.ignore, arguments.cluster, translate=arguments.translate, rto_s=arguments.rto
         )

@@ -71,7 +71,7 @@ _ROLE_BY_SUFFIX: Final = {
 _SUFFIXES: Final = frozenset(("", ".conf", ".cfg", ".ini", ".inv", ".env", ".rb", *_YAML, *_ROLE_BY_SUFFIX))
 _PROMISING_PATH: Final = re.compile(r"patroni|repmgr|pgpool|postgres|inventor|compose|vagrantfile")
 _VARIABLE_DIRECTORIES: Final = frozenset(("group_vars", "host_vars", "vars", "defaults"))
-_PLAY: Final = re.compile(r"^(- +|  )(hosts|(ansible\.builtin\.)?import_playbook):", re.MULTILINE)
+_PLAY: Final = re.compile(r"^(- +\{? *|  )(hosts|(ansible\.builtin\.)?import_playbook):", re.MULTILINE)
 _INI_GROUP: Final = re.compile(
     r"^\[[\w.-]+(:children)?\].*\n(?:[ \t]*(?:[#;].*)?\n){0,60}[\w.:\[\]-]+([ \t]+(\w+=|#).*|[ \t]*)$",
     re.MULTILINE,

@@ -12,14 +12,16 @@ import click
 
 from outlast._internal.assess.planning.arguments import AssessArguments
 from outlast._internal.assess.selection import failure_names
+from outlast._internal.assess.sources.playbooks import rendered_sources
 from outlast._internal.base.config.importers.registry import IMPORTERS
 from outlast._internal.base.config.loader import PRESETS
 from outlast._internal.base.interrupts import interruptible
+from outlast._internal.frontends.cli.ansible_options import extra_vars_option, inventory_option
 from outlast._internal.frontends.cli.assess.combinations import check_combination
 from outlast._internal.frontends.cli.assess.file_choice import file_to_read
 from outlast._internal.frontends.cli.assess.options import STANDARD_STREAM
 from outlast._internal.frontends.cli.assess.options import AssessOptions as AssessOptions
-from outlast._internal.frontends.cli.assess.review import required_review, show_review
+from outlast._internal.frontends.cli.assess.review import required_review, show_next_command, show_review
 from outlast._internal.frontends.cli.assess.sarif_files import write_review_sarif
 from outlast._internal.frontends.cli.console import ERR
 from outlast._internal.frontends.cli.differences import accept_option
@@ -53,6 +55,7 @@ _OPTION_GROUPS: Final = {
         "--no-simulate",
     ),
     "Reports": ("--html", "--junit", "--sarif", "--json"),
+    "An Ansible playbook": ("--inventory", "--extra-vars"),
     "Your application": ("--setup", "--http"),
     "A running cluster, Compose or Kubernetes": (
         "--in-place",
@@ -118,6 +121,8 @@ def _is_program(words: Sequence[str], before: Mapping[str, object]) -> bool:
         help="Shell command to run before PROGRAM in each lab, such as a migration. Can be repeated.",
     ),
     http_option,
+    inventory_option,
+    extra_vars_option,
     click.option(
         "--rto",
         type=Duration(),
@@ -312,7 +317,7 @@ def _assess(
     check_combination(sources, program, options)
     if options.review_only:
         with interruptible():
-            return _review_only(sources, options)
+            return _review_only(sources, options, typed.sources if typed else sources)
     # Imported here, so that --review-only starts much faster.
     from outlast._internal.frontends.cli.assess.running import arguments_of, run_assessment
 
@@ -320,13 +325,19 @@ def _assess(
     return run_async(run_assessment(arguments, options))
 
 
-def _review_only(sources: tuple[str, ...], options: AssessOptions) -> int:
+def _review_only(sources: tuple[str, ...], options: AssessOptions, typed_sources: Sequence[str]) -> int:
+    def progress(message: str) -> None:
+        ERR.print(literal_text(f"assess: {message}"), soft_wrap=True)
+
+    sources = rendered_sources(sources, options.inventory, options.extra_vars, progress, warn)
     review = required_review(sources, options.ignore, options.cluster, options.rto)
     if options.rto is not None and not review.has_manifests:
         warn("--rto has no effect with --review-only")
     write_review_sarif(review, options.sarif_file)
     if options.sarif_file != STANDARD_STREAM:
         show_review(review, as_json=options.as_json)
+        if not options.as_json:
+            show_next_command(review, typed_sources, options)
     return int(any(item.severity == "error" for item in review.items))
 
 

@@ -17,6 +17,7 @@ from outlast._internal.base.config.loader import PRESETS
 from outlast._internal.base.documents import document_of
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.private_files import write_private
+from outlast._internal.base.secrets import redacted_command
 from outlast._internal.deployment.discovery.files import TOO_LARGE
 from outlast._internal.deployment.formats.manifests import MANIFEST_BYTES_MAX
 from outlast._internal.frontends.cli.assess.options import STANDARD_STREAM, AssessOptions
@@ -111,6 +112,6 @@ def show_next_command(review: FileReviews, sources: Sequence[str], options: Asse
         words += ["--cluster", quote(review.clusters[0].name)]
     repeated = {"-i": options.inventory, "-e": options.extra_vars, "--ignore": options.ignore}
     for option, values in repeated.items():
-        words += [f"{option} {quote(value)}" for value in values]
+        words += [redacted_command([option, value]) for value in values]
     OUT.print(literal_text("A review does not test a failover. To plan that test, run:"))
     OUT.print(literal_text(f"  {' '.join(words)} --dry-run"), soft_wrap=True)
