@@ -134,3 +134,13 @@ def test_a_program_runs_as_a_user_that_its_dockerfile_adds(tmp_path):
     code, output = dry_run(root)
     assert code == 0, output
     assert "but creates pooler" in output
+
+
+def test_a_pooler_that_the_server_refuses_ends_the_start_before_its_timeout(tmp_path):
+    root = edited(tmp_path, "*/etc/pgbouncer/pgbouncer.ini", "auth_file", "auth_user = pooler\n;auth_file")
+    for file in root.glob("*/etc/pgbouncer/userlist.txt"):
+        file.unlink()
+    code, output = dry_run(root)
+    assert code == 64, output
+    assert "cannot log in through" in output
+    assert 'password authentication failed for user "pooler"' in output

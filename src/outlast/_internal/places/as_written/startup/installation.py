@@ -502,16 +502,17 @@ class Installation:
     async def _wait_for_entry(self) -> None:
         """Wait until the entry point takes writes. Give up early if it keeps refusing the login."""
         entry, user = self._cluster.facts["entry"], self._cluster.spec.user
+        poolers = running(self._stack, "pgbouncer")
         refused_since_s = math.inf
 
         async def unmet() -> str:
             nonlocal refused_since_s
-            error = await self._no_entry()
+            error = self._logs.with_pooler_cause(await self._no_entry(), poolers)
             # Other errors do not restart the clock: between its attempts to log in, PgBouncer lets clients time out.
             if not _LOGIN_REFUSED.search(error):
                 return error
             refused_since_s = min(refused_since_s, time.monotonic())
-            is_final = self._logs.is_refusal_final(running(self._stack, "pgbouncer"))
+            is_final = self._logs.is_refusal_final(poolers)
             if is_final or time.monotonic() - refused_since_s > _LOGIN_REFUSED_S:
                 raise RejectedFilesError(
                     f"{user} cannot log in through {entry}: {error}{self._logs.refusals(self._stack.hosts)}",

@@ -37,9 +37,11 @@ _CANNOT_START: Final = re.compile(
 )
 """Matches the PostgreSQL start-up errors on which Outlast gives up. Otherwise Patroni would retry for ever."""
 _REFUSAL_LINE: Final = re.compile(
-    r"(?im)^.*(?:broken auth file|login failed|pooler error|no such (?:user|database)|cannot do \w+ auth"
+    r"(?im)^.*(?:broken auth file|login failed|pooler error(?!.*server_login_retry)|no such (?:user|database)"
+    r"|cannot do \w+ auth"
     r"|authentication failed|pg_hba\.conf (?:entry|rejects)|pool_passwd|pool_hba|auth_query).*"
 )
+_SERVER_REFUSAL: Final = re.compile(r"server login failed: .*")
 _BROKEN_AUTH_FILE: Final = "broken auth file"
 _LACKS_V2_API: Final = re.compile(r"/v2: .*404 page not found.*\n.*waiting on etcd")
 
@@ -97,6 +99,13 @@ class StartLogs:
                         f"\n--- {name} on {host.name}" + self.quoted("\n".join([lines[0], *lines[-2:]]))
                     )
         return "".join(quotes)
+
+    def with_pooler_cause(self, error: str, poolers: Sequence[HostService]) -> str:
+        """Return a client's error, with the server's reason if PgBouncer only reports that its own login failed."""
+        if "server_login_retry" not in error:
+            return error
+        logs = "\n".join(self.text(pooler.host, unit_log(pooler.unit)) for pooler in poolers)
+        return "; ".join([error, *map(self._redacted, _SERVER_REFUSAL.findall(logs)[-1:])])
 
     def is_refusal_final(self, poolers: Sequence[HostService]) -> bool:
         """Return whether every PgBouncer has lost users of its password file, so that no other would admit a login."""
