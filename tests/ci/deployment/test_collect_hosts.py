@@ -99,6 +99,19 @@ async def test_only_the_configuration_is_copied_and_the_primary_comes_first(tmp_
     assert "db1: left out /etc/keepalived/more/identity: it holds a private key" in notes
 
 
+async def test_directories_and_network_mounts_are_observed(tmp_path: Path) -> None:
+    access = host(tmp_path, 1)
+    (tmp_path / "db1/opt/hook").write_text("#!/bin/sh\ncp /srv/orders.csv /mnt/audit/at\n")
+    (tmp_path / "db1/proc").mkdir()
+    (tmp_path / "db1/proc/mounts").write_text(
+        "/dev/sda / ext4 rw 0 0\nme:secret@nas:/wal /mnt/wal nfs4 rw 0 0\n"
+    )
+    await collect_hosts([access], tmp_path / "out")
+    (observed,) = read_directory(str(tmp_path / "out")).observed.hosts
+    assert (observed.directories["/srv"], observed.directories["/mnt/audit"]) == (True, False)
+    assert observed.network_mounts == {"/mnt/wal": "nas:/wal"}
+
+
 async def test_the_settings_of_enabled_upgrades_are_copied_without_a_proxy_password(tmp_path: Path) -> None:
     copied = {
         "etc/apt/apt.conf.d/20auto-upgrades": 'APT::Periodic::Unattended-Upgrade "1";\n',

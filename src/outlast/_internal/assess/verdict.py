@@ -129,7 +129,8 @@ def _doubts_about_lab(plan: RunnablePlan, differences: Sequence[LabDifference]) 
         yield f"{reason}; --accept {OPERATOR_NAME} accepts that"
     if any(experiment.failure.duties for experiment in plan.experiments):
         for guess in plan.open_guesses:
-            yield f'the duty "{guess.duty}" rests on a guess: {guess.yours}, and {guess.lab}'
+            remedy = f"{guess.lab}, or add {how_to_accept([guess])}"
+            yield f'the duty "{guess.duty}" rests on a guess: {guess.yours}, and {remedy}'
     if plan.refused:
         yield f"{plural(len(plan.refused), 'failure')} cannot be tested here"
 

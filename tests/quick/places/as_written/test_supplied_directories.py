@@ -3,6 +3,7 @@
 import shutil
 
 import pytest
+from checkout import CHECKOUT
 from lab_ssh import EXAMPLE
 
 from outlast._internal.deployment.facts.model import (
@@ -11,6 +12,8 @@ from outlast._internal.deployment.facts.model import (
     ObservedHost,
     PermissionFact,
 )
+from outlast._internal.deployment.hosts import SHARED
+from outlast._internal.places.as_written.production.archive import unconfirmed_shares
 from outlast._internal.places.as_written.production.directories import (
     directories_to_create,
     supplied_directories,
@@ -70,3 +73,26 @@ def test_a_directory_that_was_seen_to_be_absent_is_not_supplied(prod):
     absent = PermissionFact("patroni", "postgres", "write", f"{BACKUPS}/name", HOOK, DOES_NOT_EXIST)
     stack.observed = ClusterFacts(observed_at="", hosts=[ObservedHost(name="db1", permissions=[absent])])
     assert BACKUPS not in directories_to_create(stack, host)
+
+
+@pytest.mark.parametrize("exists", [True, False])
+def test_an_observed_directory_is_no_guess(prod, exists):
+    stack, host = read_with(prod, COPY)
+    stack.observed = ClusterFacts(
+        observed_at="", hosts=[ObservedHost(name="db1", directories={BACKUPS: exists})]
+    )
+    assert supplied_directories(stack, host) == []
+    assert (BACKUPS in directories_to_create(stack, host)) == exists
+
+
+@pytest.mark.parametrize(("source", "guesses"), [("nas:/wal", []), ("nas:/wal-{}", ["/srv/wal-archive"])])
+def test_one_export_on_all_hosts_confirms_a_shared_archive(source, guesses):
+    stack = read_stack([str(CHECKOUT / "benchmarks/detection_corpus/clusters/patroni")])
+    mounted = [
+        ObservedHost(name=host.name, network_mounts={"/srv": source.format(host.name)})
+        for host in stack.hosts
+    ]
+    stack.observed = ClusterFacts(observed_at="", hosts=mounted)
+    for host in stack.hosts:
+        del host.files[SHARED]
+    assert unconfirmed_shares(stack) == guesses

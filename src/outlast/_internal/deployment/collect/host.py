@@ -18,6 +18,7 @@ from outlast._internal.deployment.model.patroni import local_config
 from outlast._internal.deployment.remote import Records, ask, encoded
 from outlast._internal.deployment.services import HostService, services_of, supply_units
 from outlast._internal.deployment.stack.directory import BYTES_MAX, FILES_MAX
+from outlast._internal.deployment.stack.named_directories import directories_named
 
 DEPTH_MAX: Final = 8
 _NEVER: Final = re.compile(
@@ -102,12 +103,25 @@ class CollectedHost:
         await self._copy([*self._configurations(survey["path"]), *logins], optional=logins)
         await self._follow_all()
         await self._read_services(startup, survey["path"])
+        await self._look_for_directories()
         # Copy the settings of automatic package upgrades only now. Otherwise `_follow_all` would also copy the files
         # that these settings refer to, which are unrelated to the cluster.
         await self._copy(survey["upgrades"])
         watchdog = self.live.facts.watchdog
         if (watchdog.is_armed or not watchdog.problem) if watchdog else "watchdog" in self.facts:
             self.files["/dev/watchdog"] = ""
+
+    async def _look_for_directories(self) -> None:
+        """Record which directories exist, and which are on a file server. A lab would otherwise have to guess."""
+        texts = {**self.files, f"/{LIVE_SETTINGS}": self.facts.get("live", "")}
+        named = {
+            mention.directory for path, text in texts.items() for mention in directories_named(path, text)
+        }
+        found = await ask(self.live.access, scripts.DIRECTORIES, sorted(named))
+        self.live.facts.directories = dict.fromkeys(found["present"], True) | dict.fromkeys(
+            found["absent"], False
+        )
+        self.live.facts.network_mounts = found["mount"]
 
     def _enable(self, startup: Startup, survey: Records) -> list[str]:
         """Add a systemd preset file that enables the host's units, and return the possible paths of their files."""

@@ -76,6 +76,17 @@ done
 """
 )
 LIST: Final = _FUNCTIONS + 'list "$@"'
+DIRECTORIES: Final = r"""
+for path; do
+  if [ -d "$path" ]; then record present "$path"
+  else case $(ls -d "$path" 2>&1) in *'No such file'*) record absent "$path";; esac; fi
+done
+while read -r source target kind _; do
+  case $kind in nfs|nfs4|cifs|smb3|ceph|lustre|fuse.glusterfs|fuse.sshfs)
+    record mount "$target"; printf %s "${source##*@}";;
+  esac
+done < /proc/mounts
+"""
 RESOLVE: Final = (
     'record fact hosts; for name; do echo "$(getent ahostsv4 "$name" | sed "s/ .*//;q") $name" & done; wait'
 )

@@ -410,6 +410,8 @@ class ObservedHost:
         missing_libraries: The libraries that PostgreSQL preloads or that an SQL function needs, but that are not
             installed.
         backup_content: The first names in pg_autoctl's ``backup_directory``, by its path.
+        directories: Whether each directory that the copied files name exists.
+        network_mounts: The source of each mount of a network file system, by mount point.
         unobserved: What could not be observed.
     """
 
@@ -440,6 +442,8 @@ class ObservedHost:
     misresolved_names: dict[str, str] = field(default_factory=dict)
     missing_libraries: list[str] = field(default_factory=list)
     backup_content: dict[str, list[str]] = field(default_factory=dict)
+    directories: dict[str, bool] = field(default_factory=dict)
+    network_mounts: dict[str, str] = field(default_factory=dict)
     unobserved: list[str] = field(default_factory=list)
 
     @property

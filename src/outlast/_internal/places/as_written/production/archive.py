@@ -13,6 +13,7 @@ from outlast._internal.deployment.commands import code_of
 from outlast._internal.deployment.hosts import SHARED, Stack, StackHost
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.stack.facts import host_facts
+from outlast._internal.places.as_written.production.observed import network_location
 from outlast._internal.places.as_written.production.settings import script_code, server_settings
 from outlast._internal.results.history.features import ARCHIVES
 
@@ -65,12 +66,16 @@ def _directories(stack: Stack, host: StackHost) -> Iterator[str]:
 
 
 def unconfirmed_shares(stack: Stack) -> list[str]:
-    """Return the directories that the lab shares, although some database host does not list them as shared."""
+    """Return the directories that the lab shares, although neither the user nor ``outlast collect`` says so."""
     nodes = [host for host in stack.hosts if host_facts(host)["port"]]
-    if len(nodes) < 2:
-        return []
-    unlisted = {path for host in nodes for path in _directories(stack, host) if not _is_listed(host, path)}
-    return [path for path in shared_directories(stack) if path in map(posixpath.normpath, unlisted)]
+    unconfirmed = []
+    for path in shared_directories(stack) if len(nodes) > 1 else ():
+        users = [host for host in nodes if path in map(posixpath.normpath, _directories(stack, host))]
+        locations = {network_location(stack, host, path) for host in users}
+        is_observed = len(locations) == 1 and "" not in locations
+        if not is_observed and not all(_is_listed(host, path) for host in users):
+            unconfirmed.append(path)
+    return unconfirmed
 
 
 def _is_listed(host: StackHost, path: str) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import posixpath
 from dataclasses import replace
 from pathlib import Path, PurePosixPath
 
@@ -76,10 +77,28 @@ def withhold_programs(stack: Stack) -> None:
                 )
 
 
+def observed_directories(stack: Stack, host: StackHost) -> list[str]:
+    """Return the directories that were seen on a host."""
+    observed = stack.observed.host(host.name) if stack.observed else None
+    return [path for path, exists in observed.directories.items() if exists] if observed else []
+
+
+def network_location(stack: Stack, host: StackHost, path: str) -> str:
+    """Return where a host's directory was seen to be on a file server, or ""."""
+    observed = stack.observed.host(host.name) if stack.observed else None
+    mounts = observed.network_mounts if observed else {}
+    top = max(filter(PurePosixPath(path).is_relative_to, mounts), key=len, default="")
+    return top and posixpath.normpath(f"{mounts[top]}/{PurePosixPath(path).relative_to(top)}")
+
+
 def lacks_directory(stack: Stack, host: StackHost, path: str) -> bool:
     """Return whether a directory, or one above it, was seen to be absent."""
     observed = stack.observed.host(host.name) if stack.observed else None
-    for permission in observed.permissions if observed else ():
+    if observed is None:
+        return False
+    if observed.directories.get(path) is False:
+        return True
+    for permission in observed.permissions:
         if permission.problem == DOES_NOT_EXIST and permission.use in ("write", "archive"):
             # To write a file, a service needs only its directory.
             target = PurePosixPath(permission.target)

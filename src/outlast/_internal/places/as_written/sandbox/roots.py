@@ -24,14 +24,11 @@ from outlast._internal.deployment.stack.facts import (
     postgres_home,
     statements,
 )
+from outlast._internal.deployment.stack.named_directories import STATED_PATH, is_directory_setting
 from outlast._internal.lab.hosts.certificates import Authority
 from outlast._internal.places.as_written.guest.init import SETTINGS, InitSettings
 from outlast._internal.places.as_written.guest.processes import SSH_USER
-from outlast._internal.places.as_written.production.directories import (
-    STATED_PATH,
-    directories_to_create,
-    is_directory_setting,
-)
+from outlast._internal.places.as_written.production.directories import directories_to_create
 from outlast._internal.places.as_written.production.formation import home_of
 from outlast._internal.places.as_written.production.settings import server_settings
 from outlast._internal.places.as_written.software.programs import locate
