@@ -33,6 +33,8 @@ from outlast._internal.results.report.lines import VERDICT_STYLES
 from outlast._internal.results.report.review import first_place, merged
 
 _OTHER_FINDINGS_MAX: Final = 3
+_ADVICE_ROWS: Final = 6
+"""Advice gets the most room, because its last sentences have the action and its risk."""
 
 
 def print_closing_summary(console: Console, assessment: Assessment, reference: str) -> None:
@@ -130,9 +132,11 @@ def _list_fix(assessment: Assessment) -> Iterator[SummaryItem]:
         return
     advice = [text for is_code, text in advice_parts(worst.no_remedy if worst else "") if not is_code]
     if assessment.program:
-        yield SummaryItem("Advice", " ".join(advice[:1]), rows_max=3)
+        yield SummaryItem("Advice", " ".join(advice[:1]), rows_max=_ADVICE_ROWS)
     else:
-        yield SummaryItem("Fix", f"{status.title}. {sentence(' '.join(advice))}", rows_max=3, style=style)
+        yield SummaryItem(
+            "Fix", f"{status.title}. {sentence(' '.join(advice))}", rows_max=_ADVICE_ROWS, style=style
+        )
 
 
 def _list_pointers(assessment: Assessment, reference: str) -> Iterator[SummaryItem]:

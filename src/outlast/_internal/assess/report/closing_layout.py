@@ -97,7 +97,7 @@ def _drop_sentences(text: str, rows_max: int) -> str:
     """Leave out the sentences that would be cut, if those before them fill all rows but one."""
     sentences = split_sentences(text)
     for kept in range(len(sentences) - 1, 0, -1):
-        shorter = " ".join(sentences[:kept])
+        shorter = " ".join([*sentences[:kept], "…"])
         if (
             len(wrap(text, _TEXT_WIDTH)) > rows_max
             and rows_max - 1 <= len(wrap(shorter, _TEXT_WIDTH)) <= rows_max
