@@ -29,6 +29,7 @@ nav:
       - guides/troubleshooting.md
   - Start with what you have:
       - guides/your-files.md
+      - guides/ansible.md
       - guides/collect.md
       - guides/in-place.md
       - guides/compose.md
