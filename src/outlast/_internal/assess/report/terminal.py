@@ -63,6 +63,7 @@ from outlast._internal.assess.report.with_fix import (
 )
 from outlast._internal.assess.report.wording import listed, sentence
 from outlast._internal.base.lab_differences import described
+from outlast._internal.deployment.templates import FOR_RENDERED_FILES
 from outlast._internal.results.history.assessment import Assessment, ConfigChange, TriedRemedy
 from outlast._internal.results.history.coverage import HostDuty
 from outlast._internal.results.history.programs import OUTPUT_FILE
@@ -174,6 +175,9 @@ def _patch(out: Lines, assessment: Assessment, remedy: TriedRemedy) -> None:
     if not remedy.verified:
         out.field("Next", unverified_advice(assessment))
     out.command("Patch", assessment.patch_file)
+    for step, _ in steps_after_patch(remedy.changes):
+        if step.startswith(FOR_RENDERED_FILES):
+            out.field("Note", step)
     _diffs(out, remedy.changes, verbose=False)
 
 
