@@ -1,4 +1,4 @@
-"""The review names the included files that it does not read."""
+"""No limit drops a file in silence."""
 
 from pathlib import Path
 
@@ -6,6 +6,10 @@ import pytest
 from sound_clusters import write_cluster
 
 from outlast._internal.base.config.formats.base import INCLUDED_MAX
+from outlast._internal.base.config.importers.base import At
+from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.compose import container_files
+from outlast._internal.deployment.compose.variables import Text
 from outlast._internal.review.files import review_clusters
 
 
@@ -37,3 +41,13 @@ def test_files_beyond_the_limit_are_an_error_and_are_not_listed_as_read(
     else:
         assert [last in summary for summary in errors] == [True]
         assert [record.state for record in review.files if Path(record.file).name == last] == ["skipped"]
+
+
+def test_a_large_mounted_directory_is_listed_in_full_or_refused(tmp_path, monkeypatch):
+    for number in range(300):
+        (tmp_path / f"{number}.conf").touch()
+    mount = Text(str(tmp_path), At("compose.yml", 1, "volumes"))
+    assert len(container_files.mounted_files(mount, "/etc/more")) == 300
+    monkeypatch.setattr(container_files, "FOLDER_ENTRIES_MAX", 299)
+    with pytest.raises(ConfigError, match="more than 299 entries"):
+        container_files.mounted_files(mount, "/etc/more")

@@ -34,6 +34,7 @@ def _cluster(tmp_path, monkeypatch):
         (RejectedFilesError("FATAL could not find user 'pooler'"), OF_IMAGE, StartCause.LAB, True),
         (RejectedFilesError("cannot open /var/log/pooler/log"), OF_IMAGE, StartCause.UNCLEAR, True),
         (RejectedFilesError("ERROR unknown parameter: listen_prot"), OF_IMAGE, StartCause.FILES, False),
+        (RejectedFilesError("FATAL: no pg_hba.conf entry for host"), OF_ETCD, StartCause.UNCLEAR, False),
         (ClusterError("timed out"), OF_ETCD, StartCause.UNCLEAR, True),
     ],
 )

@@ -7,6 +7,7 @@ from __future__ import annotations
 import glob
 import os
 import re
+from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import islice
@@ -18,7 +19,7 @@ from outlast._internal.deployment.compose.images import IMAGE_DIRECTORY
 from outlast._internal.deployment.compose.shell import embedded
 from outlast._internal.deployment.compose.variables import Text
 
-_FOLDER_FILES_MAX: Final = 200
+FOLDER_ENTRIES_MAX: Final = 200_000
 CONFIGURATION: Final = re.compile(
     r"\.(ya?ml|conf|cfg|ini|sh|bash|sql|te?m?pl|template|j2)(\.\w+)?$|entrypoint"
 )
@@ -61,7 +62,7 @@ class ContainerFile:
 def copied_files(origin: Text, target: str) -> list[ContainerFile]:
     """Return the configuration files that a Dockerfile's ``COPY origin target`` adds. ``origin`` may have wildcards."""
     found = []
-    for path in sorted(islice(glob.iglob(origin), _FOLDER_FILES_MAX)) or [str(origin)]:
+    for path in _listed(glob.iglob(origin), origin) or [str(origin)]:
         into_folder = not os.path.isdir(path) and (IMAGE_DIRECTORY.search(target) or path != origin)
         found += mounted_files(
             Text(path, origin.at), os.path.join(target, os.path.basename(path)) if into_folder else target
@@ -81,13 +82,19 @@ def mounted_files(origin: Text, target: str) -> list[ContainerFile]:
         return [ContainerFile(target, origin)] if is_wanted else []
     if _HOST_FOLDER.fullmatch(origin) or os.path.isfile(f"{origin}/PG_VERSION"):
         return []
-    paths = [
-        path
-        for depth in ("*", "*/*")
-        for path in sorted(islice(glob.iglob(depth, root_dir=origin), _FOLDER_FILES_MAX))
-    ]
+    paths = [path for depth in ("*", "*/*") for path in _listed(glob.iglob(depth, root_dir=origin), origin)]
     return [
         ContainerFile(os.path.join(target, path), Text(os.path.join(origin, path), origin.at))
         for path in paths
         if CONFIGURATION.search(os.path.basename(path)) and os.path.isfile(os.path.join(origin, path))
     ]
+
+
+def _listed(paths: Iterator[str], origin: Text) -> list[str]:
+    """Return the paths that a mount or a ``COPY`` matches, sorted. Raises ConfigError if there are too many."""
+    listed = sorted(islice(paths, FOLDER_ENTRIES_MAX + 1))
+    if len(listed) > FOLDER_ENTRIES_MAX:
+        raise origin.at.error(
+            f"{origin} has more than {FOLDER_ENTRIES_MAX:,} entries, which is Outlast's limit"
+        )
+    return listed

@@ -44,7 +44,8 @@ class StartBlame:
 def blame_start(error: ClusterError, stack: Stack, differences: Sequence[LabDifference]) -> StartBlame:
     """Return the cause of an error whose message quotes the failing program.
 
-    The user's files are at fault only if a program refused them, and no difference can explain that.
+    The user's files are at fault only if a program's own words blame them, and no difference can explain that. A
+    refused login is not enough, because the lab may have guessed the role or the client's address.
     """
     suspects = [difference for difference in differences if difference.decisive]
     if not is_file_at_fault(error.message):
@@ -55,7 +56,8 @@ def blame_start(error: ClusterError, stack: Stack, differences: Sequence[LabDiff
     suspects = [difference for difference in suspects if difference.file not in bystanders]
     if is_lab_at_fault(error.message):
         return StartBlame(StartCause.LAB, suspects)
-    return StartBlame(StartCause.UNCLEAR if suspects else StartCause.FILES, suspects)
+    is_certain = is_file_at_fault(error.message) and not suspects
+    return StartBlame(StartCause.FILES if is_certain else StartCause.UNCLEAR, suspects)
 
 
 def _files_of_bystanders(stack: Stack, message: str) -> set[str]:
