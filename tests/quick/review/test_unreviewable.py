@@ -289,7 +289,7 @@ def test_the_command_for_vagrant_collects_every_machine(tmp_path):
 def test_every_command_refuses_a_playbook_with_the_same_next_step(command, source):
     write(Path(), PLAYBOOK)
     done = outlast_in_process(*command.split(), source)
-    assert (done.code, done.err.splitlines()[-1].strip()) == (64, RENDER if source == "site.yml" else COLLECT)
+    assert (done.code, done.err.splitlines()[-1].strip()) == (64, COLLECT)
     assert "s3cret" not in done.err
 
 

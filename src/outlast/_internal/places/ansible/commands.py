@@ -72,7 +72,7 @@ _CONFIGURATION: Final = re.compile(
     r".*\.(ya?ml|conf|cfg|ini|env|json|hcl|service|timer|txt|sh|py|pgpass)|/etc/default/.+"
 )
 _WORD: Final = re.compile(r"[\w./*?@+-]+")
-_REDIRECTED: Final = re.compile(r""">\s*["']?([^\s"';|&]+)""")
+_REDIRECTED: Final = re.compile(r""">\s*["']?([^\s"';|&>]+)""")
 _SYSTEMCTL: Final = {"enable": "enabled", "disable": "disabled", "mask": "masked", "stop": "stopped"}
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import copy
 import posixpath
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import replace
 from typing import Final
 
@@ -20,7 +20,7 @@ from outlast._internal.deployment.discovery.file_names import kind_by_name
 from outlast._internal.deployment.hosts import HostFile
 from outlast._internal.deployment.stack.used_files import mark_unread_files
 from outlast._internal.places.ansible.commands import changed_paths, changes_settings, may_be_configuration
-from outlast._internal.places.ansible.guest.journal import UNKNOWN, Event
+from outlast._internal.places.ansible.guest.journal import CONTROLLER, UNKNOWN, Event
 from outlast._internal.places.ansible.hosts import RenderedHosts, program_of
 from outlast._internal.places.ansible.messages import first_error
 from outlast._internal.places.ansible.sealed_run import COLLECT_HINT, PlaybookRun
@@ -42,10 +42,11 @@ class Doubts:
         self._stack = hosts.stack
         self._by_file: dict[tuple[str, str], list[Event]] = {}
         self._general: list[Event] = []
+        described = {event.host for event in run.of_kind("host")}
         for event in run.events:
             if event.host in self._hosts or not event.host or event.kind == "stopped":
                 self._sort(event)
-            elif _matters_from_outside(event):
+            elif _matters_from_outside(event, described):
                 self._general.append(event)
         self._read = self._find_read_files()
 
@@ -147,10 +148,12 @@ class Doubts:
         return list(differences.values())
 
 
-def _matters_from_outside(event: Event) -> bool:
+def _matters_from_outside(event: Event, described: Collection[str]) -> bool:
     """Return whether a task for a host that the lab leaves out could change the cluster, or make the host join it."""
     if event.kind in ("command", "module"):
         return changes_settings(event)
+    if event.kind == "wrote":  # the task was delegated to a machine that the inventory lacks
+        return event.host not in (*described, CONTROLLER) and bool(kind_by_name(event.path))
     is_lost = event.kind in ("guessed", "failed")
     return is_lost and (not event.path or bool(kind_by_name(event.path) or program_of(event.path)))
 
@@ -173,6 +176,8 @@ def _describe(event: Event) -> tuple[str, str] | None:
                 f"Ansible cannot compute {subject} ({first_error(event.text)})",
                 "the lab leaves the task out",
             )
+        case "wrote":
+            return f"{event.host} gets {event.path}, but is not in the inventory", "the lab leaves it out"
         case "stopped":
             return f"the playbook stops here ({first_error(event.text)})", "the lab goes on"
         case "packaged" if not _STARTS_EMPTY.fullmatch(event.path) and (

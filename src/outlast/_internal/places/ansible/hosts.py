@@ -29,7 +29,7 @@ from outlast._internal.deployment.services import (
 )
 from outlast._internal.places.ansible.commands import service_changes
 from outlast._internal.places.ansible.guest.facts import is_address
-from outlast._internal.places.ansible.guest.journal import Event
+from outlast._internal.places.ansible.guest.journal import CONTROLLER, Event
 from outlast._internal.places.ansible.guest.packaged import DEBIAN_CLUSTER, packaged_text
 from outlast._internal.places.ansible.sealed_run import PlaybookRun
 
@@ -51,7 +51,7 @@ class RenderedHosts:
     def __init__(self, run: PlaybookRun, playbook: str, inventory: str) -> None:
         self._run, self._inventory = run, inventory
         self.stack = Stack(playbook, is_by_host=True)
-        described = {event.host: event for event in run.of_kind("host")}
+        described = {event.host: event for event in run.of_kind("host") if event.host != CONTROLLER}
         founders = {event.host for event in run.of_kind("command") if _FOUNDS_CLUSTER.search(event.text)}
         ordered = sorted(
             described, key=lambda name: name not in founders

@@ -14,7 +14,7 @@ from typing import Final
 
 from outlast._internal.base.errors import UnavailableError
 
-_OLDEST: Final = (2, 14)
+_OLDEST: Final = (2, 16)
 _TIMEOUT_S: Final = 60.0
 _DESCRIBE: Final = "import json, sys; print(json.dumps([[sys.prefix, sys.base_prefix], sys.path]))"
 _INSTALL: Final = "install the version that you deploy with, as in: pipx install --include-deps ansible"

@@ -83,7 +83,9 @@ def find_ansible(repository: RepositoryFiles, is_workable: IsWorkable | None) ->
         return found
     playbook = min(playbooks, key=_rank_of_playbook).path
     step = _render_step(playbook, repository)
-    return [replace(found[0], kind="playbook", file=playbook, next_step=step), *found]
+    return [
+        replace(item, file=playbook) for item in (replace(found[0], kind="playbook", next_step=step), *found)
+    ]
 
 
 def _render_step(playbook: Path, repository: RepositoryFiles) -> NextStep:

@@ -13,7 +13,7 @@ from .journal import WORK, request
 
 _FILE_BYTES_MAX: Final = 8 << 20
 _LOG_CHARS_MAX: Final = 4000
-_FIRST_PLAY: Final = "- {hosts: all, tasks: [{outlast_facts: {}, tags: [always]}]}\n"
+_FIRST_PLAY: Final = "- {name: outlast_facts, hosts: all, tasks: [{outlast_facts: {}, tags: [always]}]}\n"
 
 
 def run_playbook() -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import json
 import re
 from pathlib import Path
@@ -14,10 +15,9 @@ from ansible.plugins.action import ActionBase
 from .facts import facts_of
 from .files import Arguments, HostFiles, full_path, is_set, path_in
 from .journal import CONTROLLER, UNKNOWN, VAULT, Event, record, request
-from .tasks import stated_task
+from .tasks import FACTS, registered_names, stated_task
 from .unknowns import Certainty, conditions_of, expressions_in, find_unknown, mark
 
-FIRST_TASK: Final = "outlast_facts"
 _EDITORS: Final = {
     **{name: f"ansible.modules.{name}" for name in ("lineinfile", "blockinfile", "replace")},
     "ini_file": "ansible_collections.community.general.plugins.modules.ini_file",
@@ -74,13 +74,9 @@ class ActionModule(ActionBase):  # type: ignore[misc]
                 self._files.record("undefined", path, name)
             if unknown:
                 self._files.record("guessed", path, unknown)
-        if self._task.register:
-            is_doubtful = (unknown or undefined) and self._certainty != "succeeded"
-            mark(
-                task_vars["inventory_hostname"],
-                self._task.register,
-                "unknown" if is_doubtful else self._certainty,
-            )
+        is_doubtful = (unknown or undefined) and self._certainty != "succeeded"
+        for name in registered_names(self._task):
+            mark(task_vars["inventory_hostname"], name, "unknown" if is_doubtful else self._certainty)
         return {"changed": True, "failed": False, **result}
 
     def _run_with_stand_ins(self) -> tuple[dict[str, Any], list[str]]:
@@ -131,8 +127,10 @@ class ActionModule(ActionBase):  # type: ignore[misc]
 
     def _dispatch(self, arguments: Arguments) -> dict[str, Any]:
         module, files = self._stated.module, self._files
-        if module == FIRST_TASK:
-            return {"ansible_facts": facts_of(files.host, self._variables)}
+        if module == FACTS:
+            if self._variables.get("ansible_facts", {}).get("nodename"):
+                return {}
+            return {"ansible_facts": facts_of(self._variables["inventory_hostname"], self._variables)}
         if module in ("fail", "assert"):
             return self._check(arguments)
         if module == "stat":
@@ -260,8 +258,11 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         if fact := _FACT_MODULES.get(self._stated.module):
             mark(self._files.host, fact, "unknown")
             return {"ansible_facts": {fact: {}}}
-        value = f"{UNKNOWN}{self._task.register}"
+        value = UNKNOWN + "".join(registered_names(self._task)[:1])
         texts = dict.fromkeys(("stdout", "user_input", "path", "dest"), value)
+        texts["content"] = (
+            base64.b64encode(value.encode()).decode() if self._stated.module == "slurp" else value
+        )
         # A command that may fail usually asks whether something is there already. On a new host, it is not.
         return {**texts, "stdout_lines": [value], "stderr": "", "rc": int(self._stated.may_fail), "files": []}
 

@@ -16,9 +16,10 @@ from ansible.template import Templar
 from .actions import COMMANDS, SERVICES, WRITERS, command_in, path_in_stated, target_of, undefined_in
 from .files import full_path
 from .journal import Event, record
-from .tasks import CHANGE_VARIABLES, INCLUDES, stated_task
+from .tasks import CHANGE_VARIABLES, INCLUDES, registered_names, stated_task
 from .unknowns import STATED_NAMES, conditions_of, expressions_in, find_unknown, mark, want_secret
 
+_PLACES_HOST: Final = ("name", "host", "hostname", "groups", "group", "groupname")
 _MAY_MATTER: Final = re.compile(
     rf"\b({'|'.join((*WRITERS, *SERVICES, *COMMANDS))}|set_fact|(include|import)\w*):"
 )
@@ -66,7 +67,11 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
             self._follow_facts(host, task)
         elif stated.module in (*CHANGE_VARIABLES, *INCLUDES):
             expressions = [*expressions_in(stated.arguments), *conditions_of(task)]
-            if stated.module in INCLUDES:  # the included tasks answer for its conditions
+            if stated.module == "add_host":  # its other arguments are variables
+                self._follow_facts(host, task)
+                placing = [task.args.get(key) for key in _PLACES_HOST]
+                expressions = [*expressions_in(placing), *conditions_of(task)]
+            elif stated.module in INCLUDES:  # the included tasks answer for its conditions
                 expressions = list(expressions_in(stated.arguments))
             if unknown := find_unknown(expressions, self._variables(host, task)):
                 record(Event("guessed", host.name, task.get_path(), text=unknown))
@@ -111,6 +116,8 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
     def _follow_facts(self, host: Any, task: Any) -> None:
         variables = self._variables(host, task)
         for name, value in task.args.items():
+            if name in _PLACES_HOST and stated_task(task).module == "add_host":
+                continue
             if find_unknown([*expressions_in(value), *conditions_of(task)], variables):
                 if not want_secret(name):
                     mark(host.name, name, "unknown")
@@ -121,8 +128,8 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
         """Record a task that may run on a real host, although it did not run here."""
         task, outcome = result._task, result._result
         stated, variables = stated_task(task), self._variables(result._host, task)
-        if task.register:
-            mark(result._host.name, task.register, "unknown")
+        for name in registered_names(task):
+            mark(result._host.name, name, "unknown")
         if item := outcome.get("ansible_loop_var"):
             variables[item] = outcome.get(item)
 

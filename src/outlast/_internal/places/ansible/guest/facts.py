@@ -63,7 +63,7 @@ def is_address(value: object) -> bool:
 
 def facts_of(host: str, variables: Mapping[str, Any]) -> dict[str, object]:
     """Return a host's facts, and record its addresses. A variable such as ``ansible_distribution`` sets that fact."""
-    hosts = list(variables["groups"]["all"])
+    hosts = [*variables["groups"]["all"], host]  # the controller is in no group
     own = variables["hostvars"][host]
     destination = str(own.get("ansible_host") or own.get("ansible_ssh_host") or host)
     addresses = list(filter(is_address, [destination, host, *_own_addresses(variables)]))

@@ -13,6 +13,8 @@ from ansible.playbook.task import Task
 from .journal import CONTROLLER
 
 ACTION: Final = "outlast_stand_in"
+FACTS: Final = "outlast_facts"
+"""The module of the task that makes up a host's facts, and the name of the play that gives them to all hosts."""
 INCLUDES: Final = ("include", "include_tasks", "include_role")
 CHANGE_VARIABLES: Final = ("include_vars", "add_host", "group_by")
 _NATIVE: Final = (*INCLUDES, *CHANGE_VARIABLES, "import_tasks", "import_role", "meta", "set_fact")
@@ -52,6 +54,11 @@ def stated_task(task: Any) -> StatedTask:
     return StatedTask(task.action, task.args)
 
 
+def registered_names(task: Any) -> list[str]:
+    """Return the variables that get a task's result. Newer versions of Ansible allow several."""
+    return [task.register] if isinstance(task.register, str) else list(task.register or ())
+
+
 def install_hooks() -> None:
     """Make Ansible pass each play and task through this module before it checks them."""
     load_task, load_play = Task.preprocess_data, Play.preprocess_data
@@ -74,15 +81,17 @@ def _hand_over(data: Any) -> Any:
             del changed[key]
     if "local_action" in data:
         changed["delegate_to"] = CONTROLLER
-    changed[ACTION] = {"number": len(_STATED)}
+    changed[f"ansible.legacy.{ACTION}"] = {"number": len(_STATED)}
     _STATED.append(stated)
     return changed
 
 
 def _without_interaction(data: Any) -> Any:
-    """Return a play that gathers no facts and asks no questions. A question without a default sets no variable."""
+    """Return a play that makes up its facts, and asks no questions. A question without a default sets no variable."""
     changed = copy.copy(data)
     changed["gather_facts"] = False
+    if changed.get("name") != FACTS:  # for the controller, and for the hosts that add_host has added
+        changed["pre_tasks"] = [{FACTS: {}, "tags": ["always"]}, *(changed.get("pre_tasks") or ())]
     changed["strategy"] = "linear"
     prompts = changed.pop("vars_prompt", None) or []
     for prompt in prompts if isinstance(prompts, list) else [prompts]:
