@@ -75,6 +75,9 @@ LOST = {
     f"lineinfile: {{path: {PATRONI}, line: 'b: {{{{ number }}}}'}}": f"{PATRONI} depends on number",
     f"lineinfile: {{path: {PATRONI}, line: \"c: {{{{ lookup('env', 'C') }}}}\"}}": PATRONI,
     f"lineinfile: {{path: {PATRONI}, line: 'd: 1'}}\n  when: (out.stdout | from_json).d": "Ansible cannot compute",
+    f"lineinfile: {{path: {PATRONI}, line: 'e: {{{{ port | default(1) }}}}'}}": f"{PATRONI} depends on port",
+    f"lineinfile: {{path: {PATRONI}, line: 'f: 1'}}\n  when: data.stat.exists": f"{PATRONI} depends on data",
+    "copy: {src: encrypted, dest: /etc/pgbouncer/pgbouncer.ini}": "Ansible cannot compute /etc/pgbouncer/",
     "service: {name: keepalived, enabled: true}\n  when: probe.rc == 0": "keepalived depends on probe",
     "include_tasks: more.yml\n  when: out.stdout == 'yes'": "what this task does depends on out",
     "assert: {that: ansible_os_family == 'RedHat', msg: only Red Hat}": "the playbook stops here (only Red Hat)",
@@ -85,12 +88,19 @@ LOST = {
 def test_each_edit_that_could_not_be_computed_is_a_decisive_difference_at_its_task():
     tasks = DEPLOY + "- {command: nproc, register: out}\n- set_fact: {number: '{{ out.stdout | int }}'}\n"
     tasks += "- {command: which keepalived, register: probe, ignore_errors: true}\n"
+    tasks += "- {stat: {path: /var/lib/postgresql/data}, register: data}\n"
     expected = {}
     for task, difference in LOST.items():
         expected[tasks.count("\n") + 1] = difference
         tasks += f"- {task}\n"
     handlers = "- {name: etcd, service: {name: etcd, state: restarted}}\n"
-    write_project(tasks, {"roles/db/tasks/more.yml": DEPLOY, "roles/db/handlers/main.yml": handlers})
+    files = {
+        "roles/db/tasks/more.yml": DEPLOY,
+        "roles/db/handlers/main.yml": handlers,
+        "roles/db/files/encrypted": ENCRYPTED,
+        "roles/db/vars/main.yml": "port: !vault |\n" + textwrap.indent(ENCRYPTED, "  "),
+    }
+    write_project(tasks, files)
     found = {own.line: own.yours for own in rendered().stack.differences if own.decisive}
     assert {line: found.get(line, "")[: len(start)] for line, start in expected.items()} == expected
     assert found.keys() == expected.keys()

@@ -128,10 +128,9 @@ class ProjectCopy:
             )
 
     def _content(self, path: Path) -> bytes:
-        if path.stat().st_size > _FILE_BYTES_MAX:
-            return f"{UNKNOWN}file\n".encode()
-        content = path.read_bytes()
-        if content.startswith(_ENCRYPTED):
+        is_huge = path.stat().st_size > _FILE_BYTES_MAX
+        content = b"" if is_huge else path.read_bytes()
+        if is_huge or content.startswith(_ENCRYPTED):
             name = VAULT + hashlib.sha256(bytes(path)).hexdigest()[:8]
             return f"{name}: {json.dumps(str(path))}\n".encode()
         for word in set(_MAY_NAME_SECRET.findall(content)):

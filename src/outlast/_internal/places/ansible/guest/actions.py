@@ -131,6 +131,8 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             if self._variables.get("ansible_facts", {}).get("nodename"):
                 return {}
             return {"ansible_facts": facts_of(self._variables["inventory_hostname"], self._variables)}
+        if module == "hostname":
+            return {"ansible_facts": facts_of(files.host, self._variables, arguments["name"])}
         if module in ("fail", "assert"):
             return self._check(arguments)
         if module == "stat":

@@ -84,9 +84,13 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
         module = stated_task(task).module
         if module not in (*WRITERS, *SERVICES, *COMMANDS, *INCLUDES, "sysctl") and not task.register:
             return
+        # A task that was not run, such as initdb, may have made the file whose absence skipped this one.
+        writes_content = module in WRITERS and module != "file"
         condition = outcome.get("false_condition")
         variables = self._variables(result._host, task)
-        unknown = find_unknown(conditions_of(task) if condition is None else [str(condition)], variables)
+        unknown = find_unknown(
+            conditions_of(task) if condition is None else [str(condition)], variables, strictly=writes_content
+        )
         if unknown and (module not in INCLUDES or _may_matter(task)):
             self._record_lost(result, "guessed", unknown)
 

@@ -61,21 +61,21 @@ def is_address(value: object) -> bool:
     return not (address.is_loopback or address.is_unspecified)
 
 
-def facts_of(host: str, variables: Mapping[str, Any]) -> dict[str, object]:
+def facts_of(host: str, variables: Mapping[str, Any], name: str = "") -> dict[str, object]:
     """Return a host's facts, and record its addresses. A variable such as ``ansible_distribution`` sets that fact."""
     hosts = [*variables["groups"]["all"], host]  # the controller is in no group
     own = variables["hostvars"][host]
     destination = str(own.get("ansible_host") or own.get("ansible_ssh_host") or host)
     addresses = list(filter(is_address, [destination, host, *_own_addresses(variables)]))
     address = addresses[0] if addresses else str(_MADE_UP_NETWORK + hosts.index(host))
-    name = f"host-{host.replace('.', '-')}" if is_address(host) else host
+    name = name or (f"host-{host.replace('.', '-')}" if is_address(host) else host)
     record(
         Event(
             "host",
             host,
             path=address,
             text=addresses[0] if addresses else "",
-            names=(name, destination, *addresses),
+            names=(name, host, destination, *addresses),
         )
     )
     facts = {**_MACHINE, **_system(own), **_network(address)}

@@ -16,7 +16,7 @@ from typing import Any, Final
 
 from ansible.module_utils.parsing.convert_bool import boolean
 
-from .journal import CONTROLLER, WORK, Event, EventKind, record
+from .journal import CONTROLLER, VAULT, WORK, Event, EventKind, record
 from .packaged import packaged_text
 
 HOSTS: Final = WORK / "hosts"
@@ -73,6 +73,9 @@ class HostFiles:
             path = posixpath.join(path, name)
         keeps_existing = not is_set(arguments, "force", default=True)
         if keeps_existing and self.locate(path).exists():
+            return
+        if content.startswith(VAULT.encode()):
+            self.record("failed", full_path(path), "its source is encrypted, or too large", ("copy",))
             return
         self._prepare(path).write_bytes(content)
         self.record("wrote", full_path(path), source, tuple(map(full_path, copied)))

@@ -14,7 +14,7 @@ COPIES: Final = "/project"
 UNKNOWN: Final = "OUTLAST_UNKNOWN_"
 """The start of the text that stands for an unknown value. The name of its variable follows."""
 VAULT: Final = "outlast_vault_"
-"""The start of the name of the only variable in the copy of an encrypted file. Its value is the file's path."""
+"""The start of the name of the only variable in the copy of an encrypted or huge file. Its value is the path."""
 CONTROLLER: Final = "localhost"
 
 EventKind = Literal[

@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final, Literal
 
-from .journal import WORK, Event, record, request
+from .journal import UNKNOWN, WORK, Event, record, request
 
 Certainty = Literal["known", "assumed", "succeeded", "unknown"]
 """What is known about a variable.
@@ -116,6 +116,7 @@ def find_unknown(
         ]
         for name, outcome in _WORD.findall(expression):
             is_unknown = (name, "unknown") in marked or ((name, "succeeded") in marked and not outcome)
+            is_unknown |= name.startswith(UNKNOWN)
             if is_unknown or (strictly and {(name, "assumed"), (name, "succeeded")} & marked):
                 unknown.append(name)
             elif name in variables and name not in seen:
