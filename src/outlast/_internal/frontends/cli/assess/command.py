@@ -156,7 +156,8 @@ def _is_program(words: Sequence[str], before: Mapping[str, object]) -> bool:
         metavar="NAME,...",
         callback=lambda _context, _option, values: failure_names(values, "--accept"),
         help="Test and show these failures, but do not let them fail the assessment or call for a fix. "
-        "NAME:downtime accepts only the downtime, and no data loss or split brain.",
+        "NAME:downtime accepts only the downtime, and no data loss or split brain. A name that starts with lab- "
+        "accepts that difference between the lab and your files.",
     ),
     click.option(
         "--dry-run",
