@@ -206,12 +206,16 @@ class UserClusters:
 
     def choice_error(self, names: Sequence[str], name: str, options: str = "") -> ConfigError:
         """Return the error that asks for one of `names`, with a command for the cluster called `name`."""
+        hint = f"choose one: outlast assess {join(self.arguments)} --cluster {quote(name)}{options}"
+        if self.clusters:  # a cluster file cannot list manifests
+            hint += (
+                "\nfor other commands, name its directory, or a cluster file with the lines "
+                f"'files: [{', '.join(self.arguments)}]' and 'stack: {{cluster: {name}}}'"
+            )
         return ClusterChoiceError(
             f"a lab runs one cluster, but the files describe {len(names)}: {', '.join(names)}",
             file=self.arguments[0],
-            hint=f"choose one: outlast assess {join(self.arguments)} --cluster {quote(name)}{options}\n"
-            "for other commands, name its directory, or a cluster file with the lines "
-            f"'files: [{', '.join(self.arguments)}]' and 'stack: {{cluster: {name}}}'",
+            hint=hint,
         )
 
     def chosen(self, name: str | None) -> UserCluster:
