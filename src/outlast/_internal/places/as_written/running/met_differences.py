@@ -3,34 +3,49 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final, Protocol
 
 from outlast._internal.base.clock import now_ns
+from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.base.lab_differences import MISSING, LabDifference
 from outlast._internal.base.secrets import hide
 from outlast._internal.deployment.commands import invocations
 from outlast._internal.drill.run.node_logs import end_of
+from outlast._internal.lab.hosts.base import Lab
 from outlast._internal.places.as_written.differences.gaps import is_provided, missing_program_effect
 from outlast._internal.places.as_written.guest.journal import UNSUPPORTED
 from outlast._internal.places.as_written.sandbox import directory_use, gap_evidence, hosts
+from outlast._internal.places.as_written.section import facts_of
 from outlast._internal.results.history.scripts import NOT_FOUND, TracedCall
-
-if TYPE_CHECKING:
-    from outlast._internal.places.as_written.running.cluster import StackCluster
 
 _NOT_FOUND: Final = re.compile(r"(\S+): (?:command )?not found")
 _PATH: Final = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin")
 
 
+class TracedLab(Protocol):
+    """What ``MetDifferences`` needs of a running cluster."""
+
+    lab: Lab
+    spec: ClusterSpec
+
+    def log_files(self, node: str) -> Mapping[str, Path]: ...
+
+    def path_on_this_machine(self, node: str, path: Path) -> Path: ...
+
+    def script_calls(self, start_ns: int, secrets: Sequence[str]) -> list[TracedCall]: ...
+
+    def script_secrets(self) -> list[str]: ...
+
+
 class MetDifferences:
     """Reads the logs and the script traces of a lab whose run has ended."""
 
-    def __init__(self, cluster: StackCluster) -> None:
+    def __init__(self, cluster: TracedLab) -> None:
         self._cluster = cluster
-        self._hosts = list(cluster.facts["hosts"])
+        self._hosts = list(facts_of(cluster.spec)["hosts"])
 
     def differences(self) -> list[LabDifference]:
         """Return the commands that were missing or unsupported, and the supplied directories that were used."""
