@@ -83,6 +83,7 @@ def _launch(launch: _Launch) -> NoReturn:
     if first := os.fork():
         sys.exit(os.waitstatus_to_exitcode(os.waitpid(first, 0)[1]))
     syscalls.die_with_parent(signal.SIGKILL)
+    syscalls.coarsen_timers()  # Ansible polls its workers every 0.1 ms
     syscalls.sethostname("localhost")
     syscalls.mount("none", "/", None, syscalls.MS_REC | syscalls.MS_PRIVATE)
     syscalls.mount("tmpfs", str(root), "tmpfs", syscalls.MS_NOSUID | syscalls.MS_NODEV, f"size={_DISK_MB}m")

@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 import click
 from click.core import ParameterSource
@@ -79,7 +80,7 @@ class MergedArguments:
                 yield setting.text
 
     def _merged_options(self, typed: AssessOptions, context: click.Context) -> AssessOptions:
-        values = {}
+        values: dict[str, Any] = {}
         for name, key in self._file.keys.items():
             is_idle = (self._is_review and name not in FOR_A_REVIEW) or (
                 typed.dry_run and name.endswith("_file")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import gc
 import json
 import os
 import sys
@@ -32,6 +33,7 @@ def run_playbook() -> None:
         (directory / f"{name}.py").write_text(code)
         loader.add_directory(str(directory))
     install_hooks()
+    os.register_at_fork(after_in_child=gc.disable)  # a collection would copy all memory for each task
     *options, playbook = request()["arguments"]
     first = Path(playbook).with_name(".outlast-facts.yml")  # beside the playbook, to get the same group_vars
     first.write_text(_FIRST_PLAY)
