@@ -44,6 +44,7 @@ NOT_RUN = {
     "outlast assess managed --rto": "it needs the reader's project; tests/ci/assess/test_assess_program.py tests it",
     "outlast assess prod/ --": "it needs the reader's project; tests/nightly/assess tests it",
     "outlast assess outlast.yaml --only": "it is a finding's; tests/quick/assess/scripted/test_ci_reports.py runs one",
+    "outlast assess site.yml -i inventory --rto": "it takes minutes; its page reviews the same playbook",
     "outlast collect": "it needs hosts to read; tests/nightly/deployment/test_collect.py tests it",
     "outlast assess prod --rto": "it needs a collected directory; tests/real/test_fix.py tests it",
     "outlast attach ssh://": "it needs hosts to read; tests/real/test_attach.py tests it",

@@ -26,7 +26,8 @@ _ENCRYPTED_VALUE: Final = re.compile(
     re.MULTILINE,
 )
 _MAY_NAME_SECRET: Final = re.compile(rb"(?i)\b\w{0,60}(?:pass|pw|secret|token|key)\w{0,60}\b")
-_DERIVED: Final = re.compile(r"(?i)hash|scram|md5")
+_DERIVED: Final = re.compile(r"(?i)hash|scram|md5|pgpass$|(word|secret|token|key|list|user)s$|list$")
+"""The names of what is made from a secret, or holds several. A single word could not replace them."""
 
 
 def in_seal(path: str | Path) -> str:

@@ -123,6 +123,7 @@ def find_unknown(
                 seen.add(name)
                 waiting += [(name, inner) for inner in expressions_in(variables[name])]
         if unknown:
-            want_secret(owner)
+            if isinstance(variables.get(owner), str):
+                want_secret(owner)
             found = found or owner or unknown[0]
     return found
