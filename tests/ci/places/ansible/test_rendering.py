@@ -24,6 +24,7 @@ ORDINARY_TASKS = """\
 - {template: {src: "{{ item }}", dest: /etc/patroni, mode: "{{ omit }}"}, with_items: [extra.j2]}
 - {copy: {content: "{{ members.stdout }}", dest: /srv/report}}
 - {copy: {content: "{{ lookup('password', '/dev/null') }}", dest: /srv/random}}
+- {copy: {content: "{{ members.stdout }}", dest: /etc/patroni/generated.key}}
 - {copy: {content: never, dest: /srv/checked}, check_mode: true}
 - {copy: {content: "{{ inventory_hostname }}", dest: /srv/delegated}, delegate_to: db2, run_once: true}
 - include_tasks: "{{ ansible_os_family }}.yml"
@@ -56,6 +57,7 @@ def test_an_ordinary_playbook_renders_the_same_files_each_time_without_a_decisiv
     assert (enabled_units(first.files, first.text), first.text(BY_HAND)) == (["patroni", "own"], "own\n")
     assert "192.0.2.9 vip" in first.text("/etc/hosts")
     assert (second.text("/srv/delegated"), first.text("/srv/checked")) == ("db1", "")
+    assert "/etc/patroni/generated.key" not in first.files
     assert first.text("/srv/random") != second.text("/srv/random")
     assert playbook.templates[f"db1{PATRONI}"] == TEMPLATE_FILE
     directory = playbook.cache()

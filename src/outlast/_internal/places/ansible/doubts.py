@@ -125,8 +125,14 @@ class Doubts:
             options.append(
                 f"""-e '{{"{name}": {{"stdout": "VALUE"}}}}'""" if name == registered else f"-e {name}=VALUE"
             )
+        causes = {
+            f"; {event.task} could not set {name}: {first_error(event.text)}": None
+            for event in self._run.of_kind("unset")
+            for name in places.keys() & event.names
+        }
         return ConfigError(
-            f"Ansible has no value for {joined([f'{name} (in {place})' for name, place in places.items()])}",
+            f"Ansible has no value for {joined([f'{name} (in {place})' for name, place in places.items()])}"
+            + "".join(causes),
             file=self._stack.origin,
             hint=f"add {' '.join(dict.fromkeys(options))}; a VALUE may be a template, such as '{{{{ ansible_host }}}}'"
             f"\n{COLLECT_HINT}",

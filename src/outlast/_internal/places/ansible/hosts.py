@@ -29,7 +29,7 @@ from outlast._internal.deployment.services import (
 )
 from outlast._internal.places.ansible.commands import service_changes
 from outlast._internal.places.ansible.guest.facts import is_address
-from outlast._internal.places.ansible.guest.journal import CONTROLLER, Event
+from outlast._internal.places.ansible.guest.journal import CONTROLLER, UNKNOWN, Event
 from outlast._internal.places.ansible.guest.packaged import DEBIAN_CLUSTER, packaged_text
 from outlast._internal.places.ansible.sealed_run import PlaybookRun
 
@@ -37,6 +37,7 @@ _PRESET: Final = "/etc/systemd/system-preset/50-ansible.preset"
 _NAME: Final = re.compile(r"(?!localhost$)[A-Za-z][A-Za-z0-9_.-]*")
 _DEVICE: Final = re.compile(r"""(?m)(?:^\s*interface:?|\bdev)[ \t]+["']?([A-Za-z0-9][A-Za-z0-9_.-]{0,14})""")
 _TEMPORARY: Final = ("/tmp/", "/var/tmp/")
+_TLS_SUFFIXES: Final = (".crt", ".key", ".pem")
 _FOUNDS_CLUSTER: Final = re.compile(r"\b(primary|master) +register\b")
 
 
@@ -72,7 +73,9 @@ class RenderedHosts:
         name = re.sub(r"[^A-Za-z0-9_.-]|^[_.-]", "x", described.names[0])
         host = StackHost(name, [IPv4Interface(f"{described.path}/24")])
         for path, content in self._run.files.get(described.host, {}).items():
-            if not path.startswith(_TEMPORARY):
+            # The lab supplies a certificate or a key that a task would have generated.
+            is_generated = path.endswith(_TLS_SUFFIXES) and UNKNOWN.encode() in content
+            if not path.startswith(_TEMPORARY) and not is_generated:
                 host.files[path] = HostFile(content, f"{name}{path}", content.startswith(b"#!"))
         made = [event.path for event in self._run.of_kind("directory") if event.host == described.host]
         host.empty_directories = [path for path in dict.fromkeys(made) if not path.startswith(_TEMPORARY)]

@@ -74,7 +74,8 @@ class ActionModule(ActionBase):  # type: ignore[misc]
                 self._files.record("undefined", path, name)
             if unknown:
                 self._files.record("guessed", path, unknown)
-        is_doubtful = (unknown or undefined) and self._certainty != "succeeded"
+        has_output = self._certainty != "succeeded" and self._stated.module not in WRITERS
+        is_doubtful = has_output and (unknown or undefined)
         for name in registered_names(self._task):
             mark(task_vars["inventory_hostname"], name, "unknown" if is_doubtful else self._certainty)
         return {"changed": True, "failed": False, **result}
@@ -258,7 +259,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
 
     def _unknown_result(self) -> dict[str, Any]:
         if fact := _FACT_MODULES.get(self._stated.module):
-            mark(self._files.host, fact, "unknown")
+            mark(self._files.host, fact, "assumed")
             return {"ansible_facts": {fact: {}}}
         value = UNKNOWN + "".join(registered_names(self._task)[:1])
         texts = dict.fromkeys(("stdout", "user_input", "path", "dest"), value)

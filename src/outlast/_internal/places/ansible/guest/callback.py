@@ -103,6 +103,7 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
         if want_secret(undefined_in(message)):
             return
         if stated_task(task).module == "set_fact":
+            record(Event("unset", task=task.get_path(), text=message, names=tuple(task.args)))
             for name in task.args:
                 if not want_secret(name):
                     mark(result._host.name, name, "unknown")

@@ -27,6 +27,7 @@ EventKind = Literal[
     "command",  # text: a command that was not run
     "module",  # text: the arguments of a task that was not run; names: its module
     "undefined",  # text: the variable
+    "unset",  # names: the variables that a task could not set; text: the error
     "guessed",  # text: the unknown value on which the task depends
     "failed",  # text: the error; names: the module
     "stopped",  # text: why the playbook stops
