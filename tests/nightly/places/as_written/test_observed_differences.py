@@ -11,6 +11,11 @@ from skips import needs
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(400)]
 CLUSTERS = CHECKOUT / "benchmarks/detection_corpus/clusters"
+OVERRIDDEN_BY_PATRONI = r"""cluster_name = '16/main'
+port = 5433
+max_connections = 50
+log_line_prefix = '%m [%p] it\'s\t'
+"""
 HOOK = """#!/bin/sh
 date > /var/backups/repmgr/at
 in-pipeline | cat
@@ -36,7 +41,13 @@ def decisive_differences(tmp_path, cluster, command="true"):
     ],
 )
 def test_a_lab_has_no_unrecorded_change(tmp_path, name):
-    assert decisive_differences(tmp_path, CLUSTERS / name) == set()
+    prod = shutil.copytree(CLUSTERS / name, tmp_path / "prod")
+    for host in prod.glob("db?") if name == "patroni" else ():
+        data = host / "var/lib/postgresql/16/main"
+        data.mkdir(parents=True)
+        (data / "postgresql.base.conf").write_text(OVERRIDDEN_BY_PATRONI)
+        (data / "postgresql.auto.conf").write_text(f"work_mem = '{host.name[-1]}MB'\n")
+    assert decisive_differences(tmp_path, prod) == set()
 
 
 @needs("ip", "repmgr", "pgbouncer", "sshd")

@@ -18,6 +18,7 @@ import psycopg
 
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.deployment.commands import code_of
+from outlast._internal.deployment.formats.conf import AUTO_CONF
 from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
 from outlast._internal.deployment.formats.units import STOPPED
 from outlast._internal.deployment.formats.values import connection_options
@@ -42,7 +43,8 @@ _SET_BY_MANAGER: Final = re.compile(
 )
 """Matches the parameters that Patroni and pg_autoctl set for a node's role."""
 _FILE_SETTINGS: Final = """
-SELECT DISTINCT ON (1) lower(name), setting FROM pg_file_settings WHERE name IS NOT NULL ORDER BY 1, seqno DESC
+SELECT DISTINCT ON (1) lower(name), setting, sourcefile FROM pg_file_settings
+WHERE name IS NOT NULL ORDER BY 1, seqno DESC
 """
 
 
@@ -108,7 +110,13 @@ async def setting_differences(cluster: StackCluster, stack: Stack) -> list[LabDi
             return [
                 LabDifference(file=host, yours="PostgreSQL's settings", lab=_NOT_COMPARED, decisive=False)
             ]
-        return list(changed_settings(stated, dict(rows), _own_scripts(stack)))
+        # A manager's file overrides the user's other files in production too, except for postgresql.auto.conf.
+        generated = (
+            ("/postgresql.conf",) if "patroni" in cluster.facts["hosts"][host]["units"] else GENERATED_FILES
+        )
+        managed = {name for name, _, file in rows if file.endswith(generated)}
+        own = {name: at for name, at in stated.items() if name not in managed or at.file.endswith(AUTO_CONF)}
+        return list(changed_settings(own, {name: value for name, value, _ in rows}, _own_scripts(stack)))
 
     found = await asyncio.gather(
         *(compare(host, stated) for host, stated in stated_settings(stack).items() if stated)
