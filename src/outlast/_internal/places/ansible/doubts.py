@@ -28,7 +28,7 @@ from outlast._internal.places.ansible.sealed_run import COLLECT_HINT, PlaybookRu
 _MARKER: Final = re.compile(rf"(?i){UNKNOWN}(\w+)")
 _UNDEFINED: Final = re.compile(r"'(\w+)' is undefined")
 _STARTS_EMPTY: Final = re.compile(
-    r"/etc/(hosts|environment|profile.*|sysctl.*|postgresql-common/.*)|.*/\.[^/]*"
+    r"/etc/(hosts|environment|default/locale|profile.*|sysctl.*|postgresql-common/.*)|.*/\.[^/]*"
 )
 """The files whose packaged content does not matter to a cluster."""
 _OF_ACCOUNTS: Final = re.compile(r".*/\.(bashrc|bash_profile|profile|psqlrc|vimrc)|/etc/profile.*")
