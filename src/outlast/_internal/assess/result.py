@@ -39,6 +39,7 @@ from outlast._internal.results.history.assessment import (
     TriedRemedy,
     UntestedItem,
 )
+from outlast._internal.results.history.diagnosis import SuspectLine
 from outlast._internal.results.history.review import REVIEW_KEY, ReviewItem
 
 Ended = Literal["complete", "budget", "interrupted", "stopped", "exitfirst"]
@@ -159,7 +160,8 @@ def _describe(finding: Confirmed, proposal: FixProposal, *, is_cured: bool) -> O
         proved = {suspect.place for suspect in proposal.lines.list_suspects(finding)}
         predictions = [item for item in predictions if f"{relative_name(item.file)}:{item.line}" in proved]
     is_settled = bool(is_cured or cure or predictions or finding.is_risk or case.experiment.program)
-    occurrence = explain(worst.found[finding.kind], proposal.lines.hypotheses.passing, is_settled=is_settled)
+    occurrence = _without_needless_scripts(worst.found[finding.kind], name_suspects(finding, proposal))
+    occurrence = explain(occurrence, proposal.lines.hypotheses.passing, is_settled=is_settled)
     summary = _summary_with_detours(finding)
     causes = [occurrence.cause]
     if reason := finding.intended_wait:
@@ -171,6 +173,14 @@ def _describe(finding: Confirmed, proposal: FixProposal, *, is_cured: bool) -> O
     if not finding.is_risk and all(run.on_reused_lab for run in case.first.showing(finding.kind)):
         causes.append(_ONLY_ON_REUSED_LAB)
     return replace(occurrence, summary=summary, cause=" ".join(filter(None, causes)))
+
+
+def _without_needless_scripts(occurrence: Occurrence, suspects: Sequence[SuspectLine]) -> Occurrence:
+    """Do not point to the scripts that merely ran, if the best suspect is another file of the stuck host."""
+    if not suspects or suspects[0].host != occurrence.stuck_host:
+        return occurrence
+    named = [path for path in occurrence.called_scripts if suspects[0].file.endswith(path)]
+    return replace(occurrence, called_scripts=tuple(named))
 
 
 def _summary_with_detours(finding: Confirmed) -> str:

@@ -232,3 +232,10 @@ def test_every_report_prints_the_dry_run_once_and_above_the_patch():
         assert report.count("--dry-run up") == 1
         assert report.index("docker inspect") < report.index("--dry-run up") < report.index("git apply")
         assert report.index("git apply") < report.index("--force-recreate")
+
+
+@pytest.mark.parametrize("has_recovered", [True, False])
+def test_accepting_downtime_is_suggested_only_for_a_program_that_recovered(has_recovered):
+    failure = replace(SWITCHOVER, outage_ended=has_recovered, fails_with=(SLOW,))
+    assessment = failing_assessment(program="python app.py", tested=(failure,))
+    assert ("switchover:downtime" in summary(assessment)) is has_recovered

@@ -329,3 +329,10 @@ def test_edits_keep_line_endings_and_refuse_to_overlap():
         apply_edits("a\nb\n", "a\nB\n", {LineSpan("f", 1, 1): ""})
     with pytest.raises(NotEditableError):
         apply_edits("a\nb\n", "a\nb\n", {LineSpan("f", 0, 2): "", LineSpan("f", 1, 1): ""})
+
+
+def test_the_only_peers_identity_is_not_a_suspect(plant):
+    directory = plant("repmgr")
+    shutil.rmtree(directory / "db3")
+    named = [line.text for found in hypotheses(directory, program="repmgrd") for line in found.lines]
+    assert not [text for text in named if text.startswith("node_id")]

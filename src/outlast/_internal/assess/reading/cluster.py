@@ -11,7 +11,7 @@ from outlast._internal.assess.experiment import Experiment
 from outlast._internal.assess.outcome import RunOutcome
 from outlast._internal.assess.reading.checks import SortedChecks, classify_check, sort_checks
 from outlast._internal.assess.reading.descriptions import describe_finding, has_outage_ended, list_loss_causes
-from outlast._internal.assess.reading.shown_run import LossDetails, ShownRun, read_details
+from outlast._internal.assess.reading.shown_run import LossDetails, ShownRun, read_cause, read_details
 from outlast._internal.base.lab_differences import FAILING_ARCHIVER
 from outlast._internal.results.checkers.base import Verdict
 from outlast._internal.results.checkers.lab_differences import DIFFERENCES_CHECK
@@ -53,7 +53,7 @@ def read_cluster_run(
         gap=gap,
         has_other_failure=bool(checks.unclassified),
     )
-    return _add_loss(outcome, checks.failed.get(FindingKind.LOST_WRITES, []))
+    return _add_loss(outcome, checks.failed.get(FindingKind.LOST_WRITES, []), run)
 
 
 def _can_rule_out(run: ShownRun, checks: SortedChecks) -> bool:
@@ -97,7 +97,7 @@ def _list_already_broken(run: ShownRun) -> dict[str, str]:
     }
 
 
-def _add_loss(outcome: RunOutcome, losses: Sequence[CheckResult]) -> RunOutcome:
+def _add_loss(outcome: RunOutcome, losses: Sequence[CheckResult], run: ShownRun) -> RunOutcome:
     """Add what decides whether an RPO can accept the run's lost writes."""
     if not losses:
         return outcome
@@ -106,9 +106,17 @@ def _add_loss(outcome: RunOutcome, losses: Sequence[CheckResult]) -> RunOutcome:
         outcome = replace(outcome, lost_window_s=round(period.lost_until_s - period.lost_from_s, 3))
     if not outcome.acked_lost or FindingKind.TWO_WRITERS in outcome.found:
         return outcome
+    if was_never_committed(losses[0], run):
+        return outcome
     if not all(_shows_only_missing_writes(check, outcome.acked_lost) for check in losses):
         return outcome
     return replace(outcome, is_plain_loss=True, by_design=_BY_DESIGN.issuperset(list_loss_causes(losses[0])))
+
+
+def was_never_committed(loss: CheckResult, run: ShownRun) -> bool:
+    """Return whether a program's acknowledged IDs are missing although the servers lost none of its commits."""
+    program = run.program
+    return program is not None and program.lost == program.uncertain == 0 and not read_cause(loss).rule
 
 
 def _shows_only_missing_writes(check: CheckResult, acked_lost: int) -> bool:

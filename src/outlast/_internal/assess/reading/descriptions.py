@@ -77,6 +77,8 @@ def _summarise(kind: FindingKind, check: CheckResult, run: ShownRun, experiment:
 
 def _summarise_loss(check: CheckResult, run: ShownRun) -> str:
     verb = "was" if check.value == 1 else "were"
+    if run.program and check.value != run.program.lost:  # it counts the program's IDs, and not its commits
+        return f"{check.value:,} of the writes that your program acknowledged {verb} lost"
     summary = f"{check.value:,} of {run.acked_writes:,} committed writes {verb} lost"
     if run.acked_lost_direct:
         summary += f": {run.acked_lost_route:,} through the route, "

@@ -9,7 +9,7 @@ from typing import Final
 from outlast._internal.assess.experiment import Experiment
 from outlast._internal.assess.outcome import Occurrence, RunOutcome
 from outlast._internal.assess.reading.checks import OF_THE_EXPERIMENT, SortedChecks, sort_checks
-from outlast._internal.assess.reading.cluster import read_cluster_run
+from outlast._internal.assess.reading.cluster import read_cluster_run, was_never_committed
 from outlast._internal.assess.reading.shown_run import ShownRun, read_cause
 from outlast._internal.assess.timeline import list_events
 from outlast._internal.base.wording import sentence
@@ -141,6 +141,14 @@ def _assign_blame(kind: FindingKind, check: CheckResult, run: ShownRun, of_clust
         return replace(as_programs, caused_by_cluster=True)
     if rule.startswith(_PROGRAM_RULES):
         return as_programs
+    if kind is FindingKind.LOST_WRITES and was_never_committed(check, run):
+        return replace(
+            as_programs,
+            cause="Every commit that Outlast saw on the servers survived, so your program probably acknowledged work "
+            "that it had not committed.",
+            advice="Acknowledge work only after its commit has succeeded. Check that a new connection commits as the "
+            "first one does.",
+        )
     if as_clusters.rules or kind is FindingKind.TWO_WRITERS:
         accept = " If you accept such a loss, set --rpo." if kind is FindingKind.LOST_WRITES else ""
         return replace(as_clusters, advice=_ASSESS_CLUSTER + accept, caused_by_cluster=True)

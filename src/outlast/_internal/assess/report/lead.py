@@ -99,7 +99,10 @@ def _describe_harm(finding: AssessedFinding, assessment: Assessment) -> str:
     kind = finding.kind
     if is_intended_wait(finding):
         return "writes stopped until a repair, by design"
+    is_programs = bool(assessment.program) and not finding.caused_by_cluster
     if kind is FindingKind.LOST_WRITES and finding.acked_lost:
+        if is_programs:
+            return f"your program lost {count(finding.acked_lost, 'write')} that it had acknowledged"
         return f"{count(finding.acked_lost, 'committed write')} {'was' if finding.acked_lost == 1 else 'were'} lost"
     if kind is FindingKind.NO_FAILOVER:
         failed = [cell for cell in _list_takeovers(finding, assessment) if cell.state == "failed"]
@@ -108,7 +111,6 @@ def _describe_harm(finding: AssessedFinding, assessment: Assessment) -> str:
         ]  # the others took over too late
         what = f"{listed(unpromoted)} did not take over" if unpromoted else "no standby took over in time"
         return f"{what}, and {_describe_downtime(finding)}"
-    is_programs = bool(assessment.program) and not finding.caused_by_cluster
     if is_programs and finding.outage_s is not None:
         subject = _PART if _PART in finding.summary.lower() else "your program"
         if not finding.outage_ended:

@@ -16,6 +16,7 @@ from outlast._internal.places.as_written.suspects.shared_lines import list_inner
 from outlast._internal.postgres.editing.diff import holds_secret
 
 # The patterns match a setting's path in lower case, such as "postgresql/callbacks/on_start".
+IS_IDENTITY: Final = "it gives the host's identity or the place of its data"
 _DATA_OR_IDENTITY: Final = re.compile(
     r"(?<!backend_)data[_-]?dir|pgdata|wal[_-]?dir|tablespace|node_?(id|name)$|(^|/|etcd_|patroni_)(name|scope|namespace)$"
     r"|(^|/)(router_id|myid|role|group|formation|hostname|backup_directory)$"
@@ -98,7 +99,7 @@ def _refuse_edit(edit: LineEdit, candidate: CandidateEdit) -> str | None:
         if _DATA_OR_IDENTITY.search(path) or (
             _MAY_BE_IDENTITY.search(path) and not is_agreed and not is_off(old)
         ):
-            return "it gives the host's identity or the place of its data"
+            return IS_IDENTITY
         if _weakens(path, old, new):
             return "a change could weaken durability or fencing"
         if _removes_feature(path, old, new, candidate.source):

@@ -18,6 +18,7 @@ from outlast._internal.places.as_written.section import facts_of
 from outlast._internal.places.as_written.suspects.edits import CandidateEdit, EditSource, LineEdit
 from outlast._internal.places.as_written.suspects.files import NODE, FileLine, LinedFile, read_lined_files
 from outlast._internal.places.as_written.suspects.guards import (
+    IS_IDENTITY,
     changed_settings,
     is_off,
     refusal_reason,
@@ -136,6 +137,8 @@ def _form_hypothesis(candidate: CandidateEdit, scale: EvidenceScale, clues: Clue
     is_quoted = scale.weigh_evidence(candidate) >= TELLING
     is_odd = candidate.is_odd
     refusal = refusal_reason(candidate)
+    if refusal == IS_IDENTITY and candidate.source is EditSource.ONE_PEER and not is_quoted:
+        return None  # two hosts must differ in it
     if not is_odd and not is_quoted and (refusal or not _is_worth_a_guess(candidate, scale, clues)):
         return None
     if not is_odd and _is_timer(first) and not (clues.has_waited or is_quoted):
