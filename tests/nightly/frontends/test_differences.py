@@ -27,7 +27,7 @@ def cluster(tmp_path):
     files = write(tmp_path / "<b>files", edited(PATRONI, ".21:2379", ".11:2379"))
     made = outlast("import", files, "--out", str(tmp_path / "cluster.yaml"), "--json")
     (found,) = (one for one in json.loads(made.out)["differences"] if one["decisive"])
-    assert list(found) == ["file", "line", "yours", "lab", "decisive"]
+    assert list(found) == ["name", "file", "line", "yours", "lab", "decisive"]
     assert (found["file"], found["line"], found["yours"]) == (f"{files}/pg1.yml", 10, SHARED_HOST)
     return str(tmp_path / "cluster.yaml")
 
