@@ -200,6 +200,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
     def _run_real(self, module: str, arguments: Arguments, loaders: object) -> dict[str, Any]:
         task = self._task.copy()
         task.args = dict(arguments)
+        task.untemplated_args = self._stated.arguments  # before 2.19, assert reads its claims there
         action = self._shared_loader_obj.action_loader.get(
             f"ansible.builtin.{module}",
             task=task,
