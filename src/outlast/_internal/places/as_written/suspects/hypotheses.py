@@ -137,7 +137,7 @@ def _form_hypothesis(candidate: CandidateEdit, scale: EvidenceScale, clues: Clue
     is_quoted = scale.weigh_evidence(candidate) >= TELLING
     is_odd = candidate.is_odd
     refusal = refusal_reason(candidate)
-    if refusal == IS_IDENTITY and candidate.source is EditSource.ONE_PEER and not is_quoted:
+    if refusal == IS_IDENTITY and len(candidate.peers) == 1 and not is_quoted:
         return None  # two hosts must differ in it
     if not is_odd and not is_quoted and (refusal or not _is_worth_a_guess(candidate, scale, clues)):
         return None
