@@ -173,7 +173,7 @@ def test_a_doubtful_difference_is_not_left_to_the_luck_of_a_repeat(result, verdi
 @pytest.mark.parametrize(("lost_commits", "is_acceptable"), [(0, False), (266, True)])
 def test_no_rpo_accepts_work_that_was_acknowledged_but_never_committed(lost_commits, is_acceptable):
     program = replace(PROGRAM, lost=lost_commits).to_document()
-    outcome = read(Happening(lost=266), {"lost_writes": failed()}, program=program)
+    outcome = read(Happening(lost=266), {"lost_writes": failed(evidence=[])}, program=program)
     finding = outcome.found[FindingKind.LOST_WRITES]
     assert outcome.is_plain_loss is is_acceptable
     assert ("had not committed" in finding.cause) is not is_acceptable

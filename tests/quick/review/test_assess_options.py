@@ -96,6 +96,8 @@ def test_every_option_is_for_the_review_or_listed_here():
         "--sarif",
         "--cluster",
         "--json",
+        "--inventory",
+        "--extra-vars",
     }
 
 

@@ -116,7 +116,8 @@ def _add_loss(outcome: RunOutcome, losses: Sequence[CheckResult], run: ShownRun)
 def was_never_committed(loss: CheckResult, run: ShownRun) -> bool:
     """Return whether a program's acknowledged IDs are missing although the servers lost none of its commits."""
     program = run.program
-    return program is not None and program.lost == program.uncertain == 0 and not read_cause(loss).rule
+    has_other_cause = read_cause(loss).rule or list_loss_causes(loss)
+    return program is not None and program.lost == program.uncertain == 0 and not has_other_cause
 
 
 def _shows_only_missing_writes(check: CheckResult, acked_lost: int) -> bool:

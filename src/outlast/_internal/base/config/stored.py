@@ -78,6 +78,7 @@ def _as_written(document: dict[str, Any]) -> ClusterSpec:
             "zones": {zone: tuple(names) for zone, names in document["zones"].items()},
             "links": {name: LinkSpec(**link) for name, link in document["links"].items()},
             "ports_if_free": tuple(document["ports_if_free"]),
+            "accepted_differences": tuple(document["accepted_differences"]),
             "differences": differences_in(document),
         },
     )

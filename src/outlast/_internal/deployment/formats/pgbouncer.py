@@ -24,7 +24,7 @@ _HEADER: Final = re.compile(r"\[([^\]]*)\]\s*(.*)")
 _ENTRY: Final = re.compile(r"""(?:'([^']+)'|"([^"]+)"|([\w.*-]++))[ \t]*=[ \t]*(.*)""")
 _INCLUDE: Final = re.compile(r"%include[ \t]+(.*)")
 _OPTION: Final = re.compile(r"(?<!\S)([^\s=]++)\s*+=\s*+(?:'((?>(?:[^']|'')*))'|(\S*))")
-_AUTH_LINE: Final = re.compile(r';|"(?:[^"]|"")*+"[^"]*"(?:[^"]|"")*+"')
+_AUTH_LINE: Final = re.compile(r';|"(?>(?:[^"]|"")*)"[^"]*"(?>(?:[^"]|"")*)"')
 
 
 class PgbouncerLine(NamedTuple):

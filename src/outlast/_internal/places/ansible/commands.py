@@ -11,7 +11,7 @@ from typing import Final
 from outlast._internal.deployment.commands import code_of, invocations
 from outlast._internal.deployment.discovery.file_names import kind_by_name
 from outlast._internal.deployment.services import PROGRAMS
-from outlast._internal.places.ansible.guest.journal import Event
+from outlast._internal.places.ansible.guest.journal import PlaybookEvent
 
 _READERS: Final = {
     *PROGRAMS,
@@ -80,14 +80,14 @@ def may_be_configuration(path: str) -> bool:
     return bool(_CONFIGURATION.fullmatch(path) or kind_by_name(path) or path.endswith("/pool_passwd"))
 
 
-def changes_settings(event: Event) -> bool:
+def changes_settings(event: PlaybookEvent) -> bool:
     """Return whether a task changes the settings of a running server or manager."""
     if event.kind == "module" and event.names[0] in (*_HARMLESS_MODULES, *_SETTING_MODULES):
         return event.names[0] in _SETTING_MODULES
     return bool(_CHANGES_SETTINGS.search(code_of(event.text)))
 
 
-def changed_paths(event: Event, existing: Collection[str]) -> set[str]:
+def changed_paths(event: PlaybookEvent, existing: Collection[str]) -> set[str]:
     """Return the paths that a task may change: a host's existing files, and configuration files that it lacks."""
     if event.kind == "module":
         words = [] if event.names[0] in _HARMLESS_MODULES or "/" not in event.path else [event.path]

@@ -20,7 +20,7 @@ from outlast._internal.deployment.discovery.file_names import kind_by_name
 from outlast._internal.deployment.hosts import HostFile
 from outlast._internal.deployment.stack.used_files import mark_unread_files
 from outlast._internal.places.ansible.commands import changed_paths, changes_settings, may_be_configuration
-from outlast._internal.places.ansible.guest.journal import CONTROLLER, UNKNOWN, Event
+from outlast._internal.places.ansible.guest.journal import CONTROLLER, UNKNOWN, PlaybookEvent
 from outlast._internal.places.ansible.hosts import RenderedHosts, program_of
 from outlast._internal.places.ansible.messages import first_error
 from outlast._internal.places.ansible.sealed_run import COLLECT_HINT, PlaybookRun
@@ -40,8 +40,8 @@ class Doubts:
     def __init__(self, run: PlaybookRun, hosts: RenderedHosts) -> None:
         self._run, self._hosts = run, hosts.by_inventory_name
         self._stack = hosts.stack
-        self._by_file: dict[tuple[str, str], list[Event]] = {}
-        self._general: list[Event] = []
+        self._by_file: dict[tuple[str, str], list[PlaybookEvent]] = {}
+        self._general: list[PlaybookEvent] = []
         described = {event.host for event in run.of_kind("host")}
         for event in run.events:
             if event.host in self._hosts or not event.host or event.kind == "stopped":
@@ -50,7 +50,7 @@ class Doubts:
                 self._general.append(event)
         self._read = self._find_read_files()
 
-    def _sort(self, event: Event) -> None:
+    def _sort(self, event: PlaybookEvent) -> None:
         if event.kind == "wrote":  # it replaces whatever happened to the file before
             inherited = [doubt for path in event.names for doubt in self._by_file.get((event.host, path), ())]
             self._by_file[event.host, event.path] = [replace(doubt, path=event.path) for doubt in inherited]
@@ -64,7 +64,7 @@ class Doubts:
             elif not event.path or self._is_own_unit(event):
                 self._general.append(event)
 
-    def _is_own_unit(self, event: Event) -> bool:
+    def _is_own_unit(self, event: PlaybookEvent) -> bool:
         files = self._hosts[event.host].matching(f"*/systemd/system/{event.path}.service")
         return bool(program_of(event.path) or files or UNKNOWN in event.path)
 
@@ -84,7 +84,7 @@ class Doubts:
             read.update((name, path) for path, file in host.files.items() if file.is_read)
         return {(name, path) for name, path in read if not _OF_ACCOUNTS.fullmatch(path)}
 
-    def _relevant(self) -> Iterator[Event]:
+    def _relevant(self) -> Iterator[PlaybookEvent]:
         yield from self._general
         for file, doubts in self._by_file.items():
             yield from doubts if file in self._read else ()
@@ -154,7 +154,7 @@ class Doubts:
         return list(differences.values())
 
 
-def _matters_from_outside(event: Event, described: Collection[str]) -> bool:
+def _matters_from_outside(event: PlaybookEvent, described: Collection[str]) -> bool:
     """Return whether a task for a host that the lab leaves out could change the cluster, or make the host join it."""
     if event.kind in ("command", "module"):
         return changes_settings(event)
@@ -164,7 +164,7 @@ def _matters_from_outside(event: Event, described: Collection[str]) -> bool:
     return is_lost and (not event.path or bool(kind_by_name(event.path) or program_of(event.path)))
 
 
-def _describe(event: Event) -> tuple[str, str] | None:
+def _describe(event: PlaybookEvent) -> tuple[str, str] | None:
     """Return what the playbook does and what the lab does instead, or None if they are the same."""
     subject = event.path or "what this task does"
     match event.kind:

@@ -29,7 +29,7 @@ from outlast._internal.deployment.services import (
 )
 from outlast._internal.places.ansible.commands import service_changes
 from outlast._internal.places.ansible.guest.facts import is_address
-from outlast._internal.places.ansible.guest.journal import CONTROLLER, UNKNOWN, Event
+from outlast._internal.places.ansible.guest.journal import CONTROLLER, UNKNOWN, PlaybookEvent
 from outlast._internal.places.ansible.guest.packaged import DEBIAN_CLUSTER, packaged_text
 from outlast._internal.places.ansible.sealed_run import PlaybookRun
 
@@ -69,7 +69,7 @@ class RenderedHosts:
         with contextlib.suppress(ConfigError):  # the review reports a file that cannot be read
             self._supply_store()
 
-    def _host(self, described: Event) -> StackHost:
+    def _host(self, described: PlaybookEvent) -> StackHost:
         name = re.sub(r"[^A-Za-z0-9_.-]|^[_.-]", "x", described.names[0])
         host = StackHost(name, [IPv4Interface(f"{described.path}/24")])
         for path, content in self._run.files.get(described.host, {}).items():
@@ -120,7 +120,7 @@ class RenderedHosts:
                 self.stack.differ(self._inventory, yours, "the lab leaves it out", decisive=False)
         self.stack.hosts = list(self.by_inventory_name.values())
 
-    def _name(self, host: StackHost, described: Event, text: str) -> None:
+    def _name(self, host: StackHost, described: PlaybookEvent, text: str) -> None:
         """Give a host its names, and those of its other addresses that the files use."""
         for name in filter(_NAME.fullmatch, (host.name, host.name.partition(".")[0], *described.names)):
             self.stack.names.setdefault(name, host.address)
@@ -175,7 +175,7 @@ class RenderedHosts:
                 self.stack.differ(self.stack.origin, yours, f"the host has only {devices[0]}")
 
 
-def _service_states(events: Iterable[Event]) -> tuple[dict[str, bool], dict[str, bool]]:
+def _service_states(events: Iterable[PlaybookEvent]) -> tuple[dict[str, bool], dict[str, bool]]:
     """Return whether each unit starts at boot, and whether it runs, as far as the tasks say."""
     at_boot: dict[str, bool] = {}
     is_running: dict[str, bool] = {}

@@ -58,7 +58,7 @@ def project_root(playbook: Playbook) -> Path:
     return Path.cwd() if Path.cwd() in candidates[:3] else start
 
 
-class ProjectCopy:
+class StagedProject:
     """The copy of a project below a directory that becomes the seal's root. The constructor raises ConfigError.
 
     Attributes:

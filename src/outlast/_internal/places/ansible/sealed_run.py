@@ -18,10 +18,10 @@ from typing import Any, Final
 
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.places.ansible import guest
-from outlast._internal.places.ansible.guest.journal import COPIES, WORK, Event, Request
+from outlast._internal.places.ansible.guest.journal import COPIES, WORK, PlaybookEvent, RenderRequest
 from outlast._internal.places.ansible.installation import AnsibleInstallation
 from outlast._internal.places.ansible.playbook import Playbook, is_host_list
-from outlast._internal.places.ansible.project import ProjectCopy, in_seal
+from outlast._internal.places.ansible.project import StagedProject, in_seal
 from outlast._internal.places.ansible.sealing import run_sealed
 
 TIMEOUT_S: Final = 600.0
@@ -75,11 +75,11 @@ class PlaybookRun:
 
     status: int
     log: str
-    events: list[Event]
+    events: list[PlaybookEvent]
     files: dict[str, dict[str, bytes]]
     made_up: set[str]
 
-    def of_kind(self, *kinds: str) -> list[Event]:
+    def of_kind(self, *kinds: str) -> list[PlaybookEvent]:
         return [event for event in self.events if event.kind in kinds]
 
 
@@ -90,7 +90,7 @@ def run_playbook(
     deadline = time.monotonic() + timeout_s
     with TemporaryDirectory(prefix="outlast-") as directory:
         stage = Path(directory)
-        project = ProjectCopy(playbook, stage)
+        project = StagedProject(playbook, stage)
         environment, visible = _prepare(stage, project, ansible)
         supplied: set[str] = set()
         for _ in range(_RUNS_MAX):
@@ -118,7 +118,7 @@ def run_playbook(
 
 
 def _prepare(
-    stage: Path, project: ProjectCopy, ansible: AnsibleInstallation
+    stage: Path, project: StagedProject, ansible: AnsibleInstallation
 ) -> tuple[dict[str, str], list[Path]]:
     """Complete the seal's root. Return Ansible's environment, and the paths on this machine that it may read."""
     home = Path.home()
@@ -144,14 +144,14 @@ def _prepare(
     return environment, [*ansible.visible, *(Path(path).expanduser() for path in _INSTALLED)]
 
 
-def _request(playbook: Playbook, project: ProjectCopy, secrets: Mapping[str, str]) -> Request:
+def _request(playbook: Playbook, project: StagedProject, secrets: Mapping[str, str]) -> RenderRequest:
     arguments = [
         f"--inventory={name if is_host_list(name) else in_seal(name)}" for name in playbook.inventories
     ]
     stated = [f"@{in_seal(text[1:])}" if text.startswith("@") else text for text in playbook.extra_vars]
     arguments += [f"--extra-vars={text}" for text in (json.dumps(secrets), *stated, json.dumps(_NO_LOGIN))]
     directory = Path.cwd() if Path.cwd().is_relative_to(project.root) else project.root
-    return Request(
+    return RenderRequest(
         directory=in_seal(directory), arguments=[*arguments, in_seal(playbook.file)], secrets=project.secrets
     )
 
@@ -161,7 +161,7 @@ def _read_run(document: Mapping[str, Any], made_up: set[str]) -> PlaybookRun:
     events = []
     for stated in document["events"]:
         texts = {key: _as_user_sees(stated[key]) for key in ("task", "text")}
-        events.append(Event(**stated | texts | {"names": tuple(stated["names"])}))
+        events.append(PlaybookEvent(**stated | texts | {"names": tuple(stated["names"])}))
     files = {
         host: {
             posixpath.normpath(f"/{path.lstrip('/')}"): base64.b64decode(text) for path, text in own.items()

@@ -14,7 +14,7 @@ from ansible.plugins.action import ActionBase
 
 from .facts import facts_of
 from .files import Arguments, HostFiles, full_path, is_set, path_in
-from .journal import CONTROLLER, UNKNOWN, VAULT, Event, record, request
+from .journal import CONTROLLER, UNKNOWN, VAULT, PlaybookEvent, record, request
 from .tasks import FACTS, registered_names, stated_task
 from .unknowns import Certainty, conditions_of, expressions_in, find_unknown, mark
 
@@ -64,7 +64,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         self._files = HostFiles(host, self._task.get_path())
         for name in task_vars:
             if name.startswith(VAULT):
-                record(Event("vault", path=str(task_vars[name])))
+                record(PlaybookEvent("vault", path=str(task_vars[name])))
         result, undefined = self._run_with_stand_ins()
         unknown = (
             find_unknown(self._expressions, task_vars) if self._files.touched or self._task.register else ""

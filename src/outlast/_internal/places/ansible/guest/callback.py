@@ -15,7 +15,7 @@ from ansible.template import Templar
 
 from .actions import COMMANDS, SERVICES, WRITERS, command_in, path_in_stated, target_of, undefined_in
 from .files import full_path
-from .journal import Event, record
+from .journal import PlaybookEvent, record
 from .tasks import CHANGE_VARIABLES, INCLUDES, registered_names, stated_task
 from .unknowns import STATED_NAMES, conditions_of, expressions_in, find_unknown, mark, want_secret
 
@@ -33,7 +33,7 @@ def _recording_errors(method: Callable[..., None]) -> Callable[..., None]:
         try:
             method(*arguments, **options)
         except Exception as error:  # noqa: BLE001
-            record(Event("failed", text=f"Outlast cannot follow this version of Ansible: {error!r}"))
+            record(PlaybookEvent("failed", text=f"Outlast cannot follow this version of Ansible: {error!r}"))
 
     return guarded
 
@@ -56,7 +56,7 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
             "end_"
         )
         if ends_early and (unknown := find_unknown(conditions_of(task), self._variables(None, task))):
-            record(Event("guessed", task=task.get_path(), text=unknown))
+            record(PlaybookEvent("guessed", task=task.get_path(), text=unknown))
 
     @_recording_errors
     def v2_runner_on_start(self, host: Any, task: Any) -> None:
@@ -74,7 +74,7 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
             elif stated.module in INCLUDES:  # the included tasks answer for its conditions
                 expressions = list(expressions_in(stated.arguments))
             if unknown := find_unknown(expressions, self._variables(host, task)):
-                record(Event("guessed", host.name, task.get_path(), text=unknown))
+                record(PlaybookEvent("guessed", host.name, task.get_path(), text=unknown))
 
     @_recording_errors
     def v2_runner_on_skipped(self, result: Any) -> None:
@@ -103,14 +103,14 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
         if want_secret(undefined_in(message)):
             return
         if stated_task(task).module == "set_fact":
-            record(Event("unset", task=task.get_path(), text=message, names=tuple(task.args)))
+            record(PlaybookEvent("unset", task=task.get_path(), text=message, names=tuple(task.args)))
             for name in task.args:
                 if not want_secret(name):
                     mark(result._host.name, name, "unknown")
         elif task.ignore_errors:
             self._record_lost(result, "failed", message)
         else:
-            record(Event("stopped", result._host.name, task.get_path(), text=message))
+            record(PlaybookEvent("stopped", result._host.name, task.get_path(), text=message))
 
     v2_runner_item_on_skipped = v2_runner_on_skipped
     v2_runner_item_on_failed = v2_runner_on_failed
@@ -147,7 +147,7 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
         host = target_of(task, template(task.delegate_to or ""), variables)
         if stated.module in COMMANDS:
             command = command_in(template(stated.arguments) or stated.arguments)
-            record(Event("command", host, task.get_path(), text=command))
+            record(PlaybookEvent("command", host, task.get_path(), text=command))
         elif stated.module in (*WRITERS, *SERVICES, *INCLUDES, "sysctl"):
             path = "" if stated.module in INCLUDES else str(template(path_in_stated(stated.arguments)))
             if stated.module == "sysctl":
@@ -155,7 +155,7 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
             path = (
                 full_path(path) if path and stated.module not in SERVICES else path.removesuffix(".service")
             )
-            record(Event(kind, host, task.get_path(), path, text, (stated.module,)))
+            record(PlaybookEvent(kind, host, task.get_path(), path, text, (stated.module,)))
 
 
 def _may_matter(include: Any) -> bool:

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from ipaddress import IPv4Address, IPv4Interface
 from typing import Any, Final
 
-from .journal import Event, record
+from .journal import PlaybookEvent, record
 
 _MADE_UP_NETWORK: Final = IPv4Address("10.77.0.11")
 _DEVICES: Final = ("eth0", "eth1", "ens3", "ens18", "ens33", "ens160", "ens192", "enp0s3", "enp0s8", "enp1s0")
@@ -70,7 +70,7 @@ def facts_of(host: str, variables: Mapping[str, Any], name: str = "") -> dict[st
     address = addresses[0] if addresses else str(_MADE_UP_NETWORK + hosts.index(host))
     name = name or (f"host-{host.replace('.', '-')}" if is_address(host) else host)
     record(
-        Event(
+        PlaybookEvent(
             "host",
             host,
             path=address,

@@ -16,7 +16,7 @@ from typing import Any, Final
 
 from ansible.module_utils.parsing.convert_bool import boolean
 
-from .journal import CONTROLLER, VAULT, WORK, Event, EventKind, record
+from .journal import CONTROLLER, VAULT, WORK, EventKind, PlaybookEvent, record
 from .packaged import packaged_text
 
 HOSTS: Final = WORK / "hosts"
@@ -57,7 +57,7 @@ class HostFiles:
         self.touched: list[str] = []
 
     def record(self, kind: EventKind, path: str = "", text: str = "", names: tuple[str, ...] = ()) -> None:
-        record(Event(kind, self.host, self._task, path, text, names))
+        record(PlaybookEvent(kind, self.host, self._task, path, text, names))
 
     def locate(self, path: str) -> Path:
         if self.host == CONTROLLER:

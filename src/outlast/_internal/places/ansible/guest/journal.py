@@ -37,7 +37,7 @@ EventKind = Literal[
 ]
 
 
-class Request(TypedDict):
+class RenderRequest(TypedDict):
     """The input of a run.
 
     Attributes:
@@ -51,7 +51,7 @@ class Request(TypedDict):
 
 
 @dataclass(frozen=True)
-class Event:
+class PlaybookEvent:
     """Something that a task did, or could not do.
 
     Attributes:
@@ -68,12 +68,12 @@ class Event:
 
 
 @functools.cache
-def request() -> Request:
-    stated: Request = json.loads((WORK / "request.json").read_text())
+def request() -> RenderRequest:
+    stated: RenderRequest = json.loads((WORK / "request.json").read_text())
     return stated
 
 
-def record(event: Event) -> None:
+def record(event: PlaybookEvent) -> None:
     """Append an event to the journal. It is a file, because Ansible runs each task in a new process."""
     with (WORK / "journal").open("a") as journal:
         journal.write(json.dumps(asdict(event)) + "\n")

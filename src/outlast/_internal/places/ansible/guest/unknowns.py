@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final, Literal
 
-from .journal import UNKNOWN, WORK, Event, record, request
+from .journal import UNKNOWN, WORK, PlaybookEvent, record, request
 
 Certainty = Literal["known", "assumed", "succeeded", "unknown"]
 """What is known about a variable.
@@ -67,7 +67,7 @@ def mark(host: str, name: str, certainty: Certainty) -> None:
 def want_secret(name: str) -> bool:
     """Ask the next run to make up a variable if it is a secret, and return whether it is one."""
     if name in request()["secrets"]:
-        record(Event("wanted", text=name))
+        record(PlaybookEvent("wanted", text=name))
     return name in request()["secrets"]
 
 
