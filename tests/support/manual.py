@@ -59,7 +59,7 @@ NOT_RUN = {
 
 COMMAND_TIMEOUT_S = 1500
 _CHECKOUT_COMMANDS = ("git clone ", "cd ", "make ", "sudo make ", ". .venv/")
-_OFFLINE = re.compile(r"outlast (ls|show|validate|examples|import|export|check|dashboards)\b")
+_OFFLINE = re.compile(r"(sed|outlast (ls|show|validate|examples|import|export|check|dashboards))\b")
 _BLOCK = re.compile(
     r'^```(\w*)(?: title="(.+?)")?\n(.*?)^```\n(?:\n[^`]*?```text\n(.*?)^```\n)?'
     r"|^\n( {4}(?:outlast|make|git) [^\n]+\n(?: {4}[^\n]+\n)*)",

@@ -254,7 +254,9 @@ class Confirmed:
             self.kind, self.case.first.showing(self.kind)
         )
 
-    def _is_accepted_downtime(self, kind: FindingKind, runs: Iterable[RunOutcome]) -> bool:
+    def _is_accepted_downtime(self, kind: FindingKind, runs: Sequence[RunOutcome]) -> bool:
+        if self.case.experiment.program and not all(run.outage_ended for run in runs):
+            return False  # a program that never recovers is not merely slow, and may be discarding its work
         return self.case.is_downtime_accepted and kind in DOWNTIME_KINDS and not self._stayed_down(runs)
 
     def _stayed_down(self, runs: Iterable[RunOutcome]) -> bool:

@@ -55,7 +55,8 @@ def _read_context(suspect: SuspectLine) -> tuple[tuple[int, str], ...]:
         elif is_named:
             indent = lines[index].removesuffix(lines[index].lstrip())
             context.append((index + 1, indent + suspect.text))  # every report shows this much
-    return tuple(context)
+    # Without the suspect itself, its neighbours would look guilty.
+    return tuple(context) if suspect.line in dict(context) else ()
 
 
 def _read_text(path: Path) -> str:

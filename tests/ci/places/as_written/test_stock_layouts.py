@@ -8,13 +8,13 @@ import pytest
 from checkout import CHECKOUT
 from sound_files import write
 
-from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.lab_differences import described
 from outlast._internal.deployment.formats.units import load_unit
 from outlast._internal.deployment.services import running, services_at_boot, services_of
 from outlast._internal.deployment.stack.facts import delays
 from outlast._internal.places.as_written.guest.conditions import unmet_condition
 from outlast._internal.places.as_written.production.archive import shared_directories, stanza_command
+from outlast._internal.places.as_written.production.auth_query import supplied_function
 from outlast._internal.places.as_written.production.entry import virtual_addresses
 from outlast._internal.places.as_written.reading.reader import read_stack
 from outlast._internal.places.as_written.running import archiver
@@ -233,14 +233,14 @@ def test_a_file_is_blamed_only_if_its_program_complains_about_it(log, is_at_faul
     assert is_file_at_fault(log) is is_at_fault
 
 
-def test_an_auth_query_whose_function_no_file_defines_is_refused(prod):
+def test_an_auth_query_whose_function_no_file_defines_is_supplied(prod):
     query = "auth_user = pgbouncer\nauth_query = SELECT * FROM pooler.lookup($1)\n"
     edit(prod / "db1/etc/pgbouncer/pgbouncer.ini", "pool_mode", f"{query}pool_mode")
     for file in prod.glob("*/etc/pgbouncer/userlist.txt"):
         file.write_text('"pgbouncer" "example"\n')
-    with pytest.raises(ConfigError, match=r"auth_query calls pooler\.lookup"):
-        read(prod)
-    read(prod, {"etc/first-boot.sh": "#!/bin/sh\npsql -c 'CREATE FUNCTION pooler.lookup(text) ...'\n"})
+    assert supplied_function(read(prod)).function.name == "lookup"
+    script = {"etc/first-boot.sh": "#!/bin/sh\npsql -c 'CREATE FUNCTION pooler.lookup(text) ...'\n"}
+    assert supplied_function(read(prod, script)) is None
 
 
 @pytest.mark.parametrize(("keys", "is_decisive"), [("/members/*", False), ("/leader", True)])

@@ -182,3 +182,7 @@ def test_a_proved_line_that_is_left_to_the_user_leads_to_the_run_that_proved_it(
     finding = replace(assessment.findings[0], remedy=None, proof_store=proof)
     text = html(replace(assessment, findings=(finding,), recommendation=None))
     assert '<a href="#run-3">Open the run that passed' in text and "It is pg-node-2/pgbouncer.ini:4." in text
+
+
+def test_a_suspect_that_cannot_be_shown_gets_no_neighbours(tmp_path):
+    assert context_of(tmp_path / "patroni.yml", f"a: 1\npassword: {SECRET}\nb: 2\n", 2) == ()

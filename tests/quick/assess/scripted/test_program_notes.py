@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 from scripted_labs import Happening, ScriptedLabs, report_of
 
+from outlast._internal.assess.selection import FailureSelection
 from outlast._internal.base.config import load_cluster
 from outlast._internal.base.config.loader import stored_drill
 from outlast._internal.experiments.campaigns.outcome import RunEnd
@@ -19,16 +20,18 @@ UNLOGGED = "the program's writes to the unlogged table carts"
 LOCK = "whether a process went on without its advisory lock; stored_ids or invariants can show that"
 
 
-async def assessed(assess, happening, program=ALL_CHECKED):
+async def assessed(assess, happening, program=ALL_CHECKED, has_recovered=True, **options):
     def script(drill, _spec) -> RunEnd:
         end = report_of(replace(drill, checks={"outage_s": 60, **drill.checks, "acked_lost": 0}), happening)
+        (outage,) = (check for check in end.document["checks"] if check["name"] == "outage")
+        outage["evidence"][0]["details"]["ended"] = has_recovered
         return RunEnd(0, {**end.document, "program": program.to_document()})
 
     spec = load_cluster("managed")
     template = stored_drill({"workload": {"command": {"argv": ["true"]}}}, "test")
     failures = tuple(ProgramCatalog(spec, template).failures())[:2]
     return await assess(
-        ScriptedLabs(script), rto_s=60, spec=spec, program=AssessedProgram("true", failures, ())
+        ScriptedLabs(script), rto_s=60, spec=spec, program=AssessedProgram("true", failures, ()), **options
     )
 
 
@@ -62,3 +65,12 @@ async def test_an_asynchronous_loss_is_the_fault_of_the_cluster(assess) -> None:
     assessment = await assessed(assess, Happening(lost=3))
     assert assessment.verdict == "fail"
     assert [finding.caused_by_cluster for finding in assessment.findings] == [True]
+
+
+@pytest.mark.parametrize(("has_recovered", "verdict"), [(True, "pass"), (False, "fail")])
+async def test_accepted_downtime_does_not_cover_a_program_that_never_recovers(assess, has_recovered, verdict):
+    selection = FailureSelection(only=("primary-power-off",), accepted=("primary-power-off:downtime",))
+    assessment = await assessed(
+        assess, Happening(outage_s=500), has_recovered=has_recovered, selection=selection
+    )
+    assert assessment.selected_verdict == verdict

@@ -125,7 +125,7 @@ def notes_besides_waits(assessment: Assessment) -> Iterator[str]:
         for failure in undecided
         if DOWNTIME_KINDS.issuperset(failure.fails_with) and failure not in unchecked
     ]
-    if assessment.program:  # a program that never recovers may also discard its work
+    if assessment.program:  # accepted downtime does not cover a program that never recovers
         slow = [failure for failure in slow if failure.outage_ended]
     if names := [
         failure.name for failure in unchecked if failure.downtime_accepted or failure.remaining_risk

@@ -132,14 +132,11 @@ def _guesses(run: PlaybookRun, playbook: Playbook) -> Iterator[LabDifference]:
         yield LabDifference(
             file=playbook.file, yours=yours, lab="the lab makes up each secret", decisive=False
         )
-    # By Ansible's convention, a vault holds only variables named vault_*, which then show up as undefined.
-    follows_convention = any(name.startswith("vault_") for name in run.made_up)
     for path in sorted({event.path for event in run.of_kind("vault")}):
         yield LabDifference(
             file=os.path.relpath(path),
             yours="this file is encrypted, and may set more than secrets",
             lab="the lab uses none of its variables",
-            decisive=not follows_convention,
         )
 
 
