@@ -10,7 +10,7 @@ from outlast._internal.assess.planning.arguments import AssessArguments
 from outlast._internal.assess.resuming.inputs import name_subject
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.places.ansible.playbook import Playbook
-from outlast._internal.places.ansible.project import ProjectCopy
+from outlast._internal.places.ansible.project import StagedProject
 
 
 @pytest.fixture(autouse=True)
@@ -54,11 +54,11 @@ def test_a_reproduce_command_names_the_playbook_without_its_secrets():
 def test_a_home_directory_is_never_copied(tmp_path, monkeypatch):
     monkeypatch.setenv("HOME", str(Path.cwd()))
     with pytest.raises(ConfigError, match="would get a copy of all of"):
-        ProjectCopy(Playbook("site.yml", ("inventory",)), tmp_path / "stage")
+        StagedProject(Playbook("site.yml", ("inventory",)), tmp_path / "stage")
 
 
 def test_variables_behind_a_link_out_of_the_project_are_not_dropped_silently(tmp_path):
     (tmp_path / "shared").mkdir()
     Path("group_vars").symlink_to(tmp_path / "shared")
     with pytest.raises(ConfigError, match="leads out of the project"):
-        ProjectCopy(Playbook("site.yml", ("inventory",)), tmp_path / "stage")
+        StagedProject(Playbook("site.yml", ("inventory",)), tmp_path / "stage")
