@@ -128,10 +128,28 @@ async def test_a_drill_does_not_trust_one_lucky_probe(watch, under_fault):
     assert [state.name for state in record.lapses] == [PORT]
 
 
-async def test_a_sound_port_adds_little_time_to_a_drill(watch):
-    cluster = OnePort(IS_DOWN["never"])
+async def run_drill(watch, cluster, healed=lambda: None):
+    """Wait 7 s for the clients and 7 s for the rejoin, and return the lapses."""
     await watch.observe_before(cluster)
-    await watch.observe_during(cluster, cluster.fault, [cluster.fault])
-    record = await watch.observe_after(cluster, [replace(cluster.fault, healed_ns=now_ns())])
-    assert record.lapses == ()
-    assert seconds_between(cluster.fault.started_ns, now_ns()) < 2.5
+    async with watch.sampling_ports(cluster):
+        await asyncio.wait([asyncio.Future()], timeout=7)  # in virtual time
+        await watch.observe_during(cluster, cluster.fault, [cluster.fault])
+    healed()
+    async with watch.sampling_ports(cluster):
+        await asyncio.wait([asyncio.Future()], timeout=7)
+        record = await watch.observe_after(cluster, [replace(cluster.fault, healed_ns=now_ns())])
+    return [state.name for state in record.lapses]
+
+
+@pytest.mark.parametrize("phase_s", [0, 1, 2, 3, 4])
+@pytest.mark.parametrize("under_fault", [True, False])
+async def test_a_drill_sees_a_port_that_is_up_for_most_of_each_period(watch, under_fault, phase_s):
+    patterns = {under_fault: lambda at_s: (at_s + phase_s) % 5 < 0.75, not under_fault: IS_DOWN["never"]}
+    cluster = OnePort(patterns[True])
+    assert await run_drill(watch, cluster, lambda: setattr(cluster, "is_down", patterns[False])) == [PORT]
+
+
+async def test_a_sound_port_adds_no_time_to_a_drill(watch):
+    cluster = OnePort(IS_DOWN["never"])
+    assert await run_drill(watch, cluster) == []
+    assert seconds_between(cluster.fault.started_ns, now_ns()) == pytest.approx(14, abs=0.3)

@@ -177,16 +177,17 @@ class ClusterSubject(Subject):
         self.observer.look_closely()
         timeout_s = timeout_s or unscaled(self.prepared.drill.recovery_s)
         faults = await self._with_left_down(faults)
-        rejoin_s, trouble = await recover(self.cluster, timeout_s, faults)
-        if trouble:
-            await self._outwait_overload(faults, timeout_s)
-        else:
-            await _seen_following(self.observer, faults)
-            has_consumers = self.feature_watch.has_consumers  # a workload alone can stop one
-            if has_consumers:
-                self.request.say("waiting for the replication consumers to stream")
-            if faults or has_consumers or STILL_WORKS in self.prepared.drill.checks:
-                self._features = await self.feature_watch.observe_after(self.cluster, faults)
+        async with self.feature_watch.sampling_ports(self.cluster):
+            rejoin_s, trouble = await recover(self.cluster, timeout_s, faults)
+            if trouble:
+                await self._outwait_overload(faults, timeout_s)
+            else:
+                await _seen_following(self.observer, faults)
+                has_consumers = self.feature_watch.has_consumers  # a workload alone can stop one
+                if has_consumers:
+                    self.request.say("waiting for the replication consumers to stream")
+                if faults or has_consumers or STILL_WORKS in self.prepared.drill.checks:
+                    self._features = await self.feature_watch.observe_after(self.cluster, faults)
         return rejoin_s, trouble
 
     async def _outwait_overload(self, faults: tuple[FaultRecord, ...], timeout_s: float) -> None:

@@ -186,11 +186,12 @@ class _DrillDriver(RunDriver):
             subject.watch,
             is_requested=bool(self._drill.unaided),
         )
-        has_recovered = await clients.before_healing(fault, self.records)
-        if not has_recovered:
-            await subject.note_stuck_hop()
-        elif clients.waits:
-            await subject.feature_watch.observe_during(subject.cluster, fault, self.records)
+        async with subject.feature_watch.sampling_ports(subject.cluster):
+            has_recovered = await clients.before_healing(fault, self.records)
+            if not has_recovered:
+                await subject.note_stuck_hop()
+            elif clients.waits:
+                await subject.feature_watch.observe_during(subject.cluster, fault, self.records)
         return has_recovered
 
     async def _before_next_step(self) -> None:

@@ -20,8 +20,6 @@ from outlast._internal.results.history.history import STEADY_S, FaultRecord
 
 PERIOD_S_MIN: Final = 1.0
 SAMPLES_PER_S_MAX: Final = 3
-LAST_SERIES_S: Final = 1.5
-"""How long an entry is probed closely just before it counts as working, since it may have begun to flap late."""
 _PAUSE_S: Final = 0.5
 _PAUSE_AFTER_RELAPSE_S: Final = 0.25
 _CLOSE_GAP_S_MAX: Final = 0.9
@@ -64,11 +62,11 @@ class EntryDowntimes:
         self._carried_from_ns: dict[str, list[int]] = {}
 
     @contextlib.asynccontextmanager
-    async def sampling(self, entries: Sequence[ClientEntry]) -> AsyncIterator[None]:
-        """Sample the entries during a ``with`` block."""
+    async def sampling(self, entries: Sequence[ClientEntry], *, closely: bool = False) -> AsyncIterator[None]:
+        """Sample the entries during a ``with`` block. With ``closely``, do so as if a fault lasted."""
         probes = {entry.route: entry.sample for entry in entries if entry.sample}
         self._skipping_ns = {entry.route: entry.skipping_s * NS_PER_S for entry in entries}
-        period_s = max(PERIOD_S_MIN, len(probes) / SAMPLES_PER_S_MAX)
+        period_s = _PAUSE_S if closely else max(PERIOD_S_MIN, len(probes) / SAMPLES_PER_S_MAX)
         ports = {entry.route for entry in entries if entry.kind in _PORTS}
 
         async def repeat(route: str, probe: EntryProbe) -> None:
@@ -138,7 +136,7 @@ class EntryDowntimes:
         """Probe an entry closely, until it is steady or fails.
 
         The regular samples are too far apart for that: they can all fall between the failures. If the entry has not
-        failed since ``since_ns``, the close probes that it has already had count, but the last series must be recent.
+        failed since ``since_ns``, the close probes that it has had up to now count.
         """
         if entry.sample is None:
             return True
@@ -161,11 +159,10 @@ class EntryDowntimes:
         return True
 
     def _unwatched_s(self, route: str, since_ns: int, confirm_s: float) -> float:
-        """Return how much longer a route needs close probes without a gap.
+        """Return how much longer a route needs close probes, to have had them for the last ``confirm_s``.
 
-        It needs them once for ``confirm_s``, and for ``LAST_SERIES_S`` up to the moment at which it is judged.
+        An earlier series does not count, because the entry may have begun to flap since.
         """
-        needed_s = confirm_s
         first_ns = 0
         last_ns = 0
         for sample in self._samples[route]:
@@ -174,11 +171,13 @@ class EntryDowntimes:
             if seconds_between(last_ns, sample.start_ns) > _CLOSE_GAP_S_MAX:
                 first_ns = sample.start_ns
             last_ns = max(last_ns, sample.end_ns)
-            if seconds_between(first_ns, last_ns) >= confirm_s:
-                needed_s = min(confirm_s, LAST_SERIES_S)
         if seconds_between(last_ns, now_ns()) > _CLOSE_GAP_S_MAX:
-            return needed_s
-        return needed_s - seconds_between(first_ns, now_ns())
+            return confirm_s
+        return confirm_s - seconds_between(first_ns, now_ns())
+
+    def is_proved(self, route: str, confirm_s: float) -> bool:
+        """Return whether close probes of a route have shown steady service, up to now."""
+        return self._unwatched_s(route, 0, confirm_s) <= 0 and self.is_steady(route, 0, confirm_s)
 
     def is_steady(self, route: str, since_ns: int, confirm_s: float) -> bool:
         """Return whether service has lasted since the last failure: for ``confirm_s``, or longer after a relapse."""

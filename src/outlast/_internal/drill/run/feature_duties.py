@@ -11,7 +11,7 @@ from typing import Final, cast
 from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.base.errors import ClusterError
 from outlast._internal.base.wording import joined
-from outlast._internal.drill.run.entry_downtime import LAST_SERIES_S, EntryDowntimes
+from outlast._internal.drill.run.entry_downtime import EntryDowntimes
 from outlast._internal.drill.run.unaided import confirmation_s
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.features import ClientEntry, ShowsFeatures
@@ -20,6 +20,7 @@ from outlast._internal.results.history.features import FeatureKind, FeatureState
 from outlast._internal.results.history.history import STEADY_S, FaultRecord
 
 ENTRY_WAIT_S_MIN: Final = 5.0
+KEEPS_FAILING: Final = f"it never worked for {STEADY_S:g} s without failing again"
 _WRITES_WERE_BLOCKED: Final = "it answers queries, but the clients could not write earlier in this step"
 
 Attempts = Callable[[float], AsyncIterator[int]]
@@ -178,12 +179,13 @@ class FeatureDuties:
         return entry.can_serve_without(gone, self._cluster.spec)
 
     async def _ends_steady(self, entry: ClientEntry, healed_ns: int, step: _StepEnd) -> bool:
-        """Return whether a short series of probes, with the samples since the healing, leaves no doubt."""
+        """Return whether a series of close probes, with the samples since the healing, leaves no doubt."""
+        confirm_s = confirmation_s(step.limit_s)
         try:
-            stays_up = await self._downtimes.stays_up(entry, healed_ns, LAST_SERIES_S)
+            stays_up = await self._downtimes.stays_up(entry, healed_ns, confirm_s)
         except ClusterError:
             return False
-        return stays_up and self._downtimes.is_steady(entry.route, healed_ns, confirmation_s(step.limit_s))
+        return stays_up and self._downtimes.is_steady(entry.route, healed_ns, confirm_s)
 
     async def _confirm(
         self, duty: HostDuty, step: _StepEnd, watches: dict[str, asyncio.Task[bool]]
@@ -214,8 +216,9 @@ class FeatureDuties:
             return _duty(state, f"it could not be observed: {error.message}")
         if is_steady:
             return None
-        detail = f"it never worked for {STEADY_S:g} s without failing again"
-        return self._failure(replace(state, level=0, detail=detail, node=await entry.culprit()), step.when)
+        return self._failure(
+            replace(state, level=0, detail=KEEPS_FAILING, node=await entry.culprit()), step.when
+        )
 
     async def _becomes_steady(self, entry: ClientEntry, step: _StepEnd) -> bool:
         async for _since_ns in step.attempts(max(step.left_s, ENTRY_WAIT_S_MIN)):

@@ -18,8 +18,8 @@ from outlast._internal.base.errors import ClusterError
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.drill.faults.losses import takes_only_its_targets
 from outlast._internal.drill.faults.registry import FAULTS
-from outlast._internal.drill.run.entry_downtime import LAST_SERIES_S, EntryDowntimes
-from outlast._internal.drill.run.feature_duties import FeatureDuties
+from outlast._internal.drill.run.entry_downtime import EntryDowntimes
+from outlast._internal.drill.run.feature_duties import KEEPS_FAILING, FeatureDuties
 from outlast._internal.drill.run.overload_monitor import OverloadMonitor
 from outlast._internal.drill.run.unaided import confirmation_s
 from outlast._internal.lab.interfaces.base import Cluster, HasPrimary
@@ -32,8 +32,6 @@ from outlast._internal.results.history.features import FeatureKind, FeatureRecor
 from outlast._internal.results.history.history import STEADY_S, FaultRecord
 
 FIRST_PROBE_TIMEOUT_S: Final = 5.0
-_SERIES_UNDER_FAULT_S: Final = LAST_SERIES_S / 2
-"""How long a drill probes a read port that works under a fault. It is short, because it delays the healing."""
 PAUSE_S_MIN: Final = 0.25
 PAUSE_S_MAX: Final = 2.0
 PAUSE_SHARE: Final = 0.2
@@ -64,6 +62,7 @@ class FeatureWatch:
         self._lapses: dict[str, FeatureState] = {}
         self._trouble = ""
         self._duties: FeatureDuties | None = None
+        self._port_samples = EntryDowntimes()
 
     @property
     def has_consumers(self) -> bool:
@@ -134,6 +133,28 @@ class FeatureWatch:
         self._lapses |= self._duties.failed
         return duties
 
+    @contextlib.asynccontextmanager
+    async def sampling_ports(self, cluster: Cluster) -> AsyncIterator[None]:
+        """Probe the read ports closely during a ``with`` block.
+
+        A port must work for a steady period. Wait for something else in the block before you call ``observe_during``
+        or ``observe_after`` in it, and that period takes no extra time.
+        """
+        self._port_samples = EntryDowntimes()
+        ports = []
+        if isinstance(cluster, ShowsFeatures):
+            entries = cluster.client_entries()
+            names = self._unproved_ports(self._working()) & entries.keys()
+            ports = [replace(entries[name], route=name) for name in names]
+        async with self._port_samples.sampling(ports, closely=True):
+            yield
+
+    def _unproved_ports(self, states: Sequence[FeatureState]) -> set[str]:
+        """Return the read ports that work in ``states``, and that have had no lapse and no proof by the tour."""
+        ports = {state.name for state in states if state.level and state.kind is FeatureKind.READ_PORT}
+        proved = self._duties.proved if self._duties else set()
+        return ports - self._lapses.keys() - proved
+
     async def observe_during(
         self, cluster: Cluster, fault: FaultRecord, faults: Sequence[FaultRecord]
     ) -> None:
@@ -146,7 +167,8 @@ class FeatureWatch:
             return
         wanted = [state for state in self._working() if state.name not in self._lapses]
         wait_s = self._wait_s(cluster, cluster.features_wait_s)
-        downtimes = EntryDowntimes()
+        confirm_s = confirmation_s(wait_s)
+        downtimes = self._port_samples
         last_failures: dict[str, FeatureState] = {}
         broken: list[FeatureState] = []
         async for since_ns in self._attempts(wait_s + STEADY_S, faults):
@@ -162,10 +184,12 @@ class FeatureWatch:
                 downtimes.add(state.name, works=bool(state.level))
                 if not state.level:
                     last_failures[state.name] = state
-                if not downtimes.is_steady(state.name, since_ns, confirmation_s(wait_s)):
-                    broken.append(last_failures[state.name])
-            is_series_complete = seconds_between(since_ns, now_ns()) >= _SERIES_UNDER_FAULT_S
-            if not states or (is_series_complete and not broken):
+                if not downtimes.is_steady(state.name, fault.started_ns, confirm_s):
+                    relapsing = replace(state, level=0, detail=KEEPS_FAILING)
+                    broken.append(last_failures.get(state.name, relapsing))
+            is_proved = all(downtimes.is_proved(state.name, confirm_s) for state in states)
+            has_watched = seconds_between(since_ns, now_ns()) >= confirm_s
+            if not broken and (is_proved or has_watched):
                 break
         self._note_lapses(broken, f"for as long as {fault.fault} on {', '.join(fault.targets)} lasted")
 
@@ -204,14 +228,16 @@ class FeatureWatch:
         self, cluster: Cluster, record: FeatureRecord, faults: Sequence[FaultRecord]
     ) -> None:
         """Record a lapse for each read port that has answered one probe after the faults, but does not stay up."""
-        ports = {state.name for state in record.after if state.level and state.kind is FeatureKind.READ_PORT}
-        ports -= self._lapses.keys()
-        if self._duties:
-            ports -= self._duties.proved  # `last_duties` has watched these
+        ports = self._unproved_ports(record.after)
         if not ports or not isinstance(cluster, ShowsFeatures):
             return
-        watch = FeatureDuties(cluster, record.before)
         wait_s = self._wait_s(cluster, cluster.features_wait_s)
+        confirm_s = confirmation_s(wait_s)
+        async for _since_ns in self._attempts(confirm_s, faults):
+            ports = {port for port in ports if not self._port_samples.is_proved(port, confirm_s)}
+            if not ports:
+                return
+        watch = FeatureDuties(cluster, record.before)
         for duty in await watch.at_end(ports, faults, wait_s, partial(self._attempts, faults=faults)):
             if duty.state == "untested":
                 self._trouble = duty.reason

@@ -8,7 +8,6 @@ from toured_cluster import TouredCluster, run_step, takeover
 
 from outlast._internal.base.clock import now_ns
 from outlast._internal.drill.run import feature_duties, feature_watch
-from outlast._internal.drill.run.entry_downtime import LAST_SERIES_S
 from outlast._internal.lab.interfaces.features import ClientEntry
 from outlast._internal.postgres.features.entries import entry_state
 from outlast._internal.results.history.features import FeatureKind, duty_of, feature_name
@@ -87,6 +86,14 @@ async def test_a_login_that_starts_to_flap_late_in_a_fault_fails(phase_s):
     assert len(step.failed) == 1
 
 
+@pytest.mark.parametrize("phase_s", [0.0, 0.5, 1.0, 1.5, 2.0, 2.5, 3.0, 3.5])
+@pytest.mark.parametrize("away_s", [23, 24, 25, 26])
+async def test_a_login_that_is_up_for_most_of_each_period_and_flaps_late_fails(phase_s, away_s):
+    cluster = TwelveEntries(FeatureKind.LOGIN, lambda at_s: at_s > 12 and (at_s + phase_s) % PERIOD_S < 0.75)
+    step = await run_step(cluster, "loss", on="db3", heal=away_s)
+    assert len(step.failed) == 1
+
+
 @pytest.mark.parametrize("kind", [FeatureKind.PORT, FeatureKind.DATABASE])
 @pytest.mark.parametrize("phase_s", [0.2, 0.7, 1.2, 1.7])
 async def test_an_entry_that_starts_to_flap_after_the_healing_fails(kind, phase_s):
@@ -113,7 +120,7 @@ async def test_sound_entries_cost_only_their_last_series_of_probes(kind, away_s,
     without_entries = await run_step(TouredCluster(), "loss", on="db3", heal=away_s)
     step = await run_step(TwelveEntries(kind), "loss", on="db3", heal=away_s)
     assert (step.failed, len(step.proved)) == ({}, len(without_entries.proved) + 12)
-    assert step.took_s == pytest.approx(without_entries.took_s + series * LAST_SERIES_S, abs=0.1)
+    assert step.took_s == pytest.approx(without_entries.took_s + series * STEADY_S, abs=0.1)
 
 
 async def test_a_short_fault_lasts_until_the_steady_period_is_complete():
@@ -126,7 +133,7 @@ async def test_a_short_fault_lasts_until_the_steady_period_is_complete():
 async def test_databases_are_not_probed_closely_throughout_a_long_fault():
     cluster = TwelveEntries(FeatureKind.DATABASE)
     await run_step(cluster, "loss", on="db3", heal=60)
-    assert cluster.probes < 12 * 40
+    assert cluster.probes < 12 * 60
 
 
 class BlocksClients(TwelveEntries):
