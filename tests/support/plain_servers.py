@@ -78,6 +78,20 @@ class PlainServers:
         self.run("pg_ctl", "stop", "-D", self.folder / node, "-m", "immediate")
 
     @contextlib.contextmanager
+    def standby(self, node: str, *, upstream: str) -> Iterator[None]:
+        """Run a standby during a with block."""
+        source = self.dsn(upstream, user="postgres")
+        self.run("pg_basebackup", "-d", source, "-D", self.folder / node, "-R", "-c", "fast", "--no-sync")
+        self.ports.setdefault(node, _free_port())
+        self.start(node)
+        try:
+            streams = "SELECT 1 FROM pg_stat_replication WHERE replay_lsn IS NOT NULL AND application_name ="
+            until(lambda: self.sql(f"{streams} '{node}'", node=upstream), f"{node} to stream")
+            yield
+        finally:
+            self.stop(node)
+
+    @contextlib.contextmanager
     def client(self, program: str, name: str, *arguments: str | Path) -> Iterator[None]:
         """Run a replication client under an application_name, once it has reported a position."""
         dsn = f"{self.dsn('db1', user='postgres')} application_name={name}"
@@ -102,9 +116,5 @@ def plain_servers(folder: Path, *, tls: bool = False) -> Iterator[PlainServers]:
         servers.start("db1")
         stack.callback(servers.stop, "db1")
         servers.sql("CREATE ROLE app LOGIN IN ROLE pg_monitor", "GRANT CREATE ON DATABASE postgres TO app")
-        source = servers.dsn("db1", user="postgres")
-        servers.run("pg_basebackup", "-d", source, "-D", folder / "db2", "-R", "-c", "fast", "--no-sync")
-        servers.start("db2")
-        stack.callback(servers.stop, "db2")
-        until(lambda: servers.sql("SELECT 1 FROM pg_stat_replication WHERE replay_lsn IS NOT NULL"), "db2")
+        stack.enter_context(servers.standby("db2", upstream="db1"))
         yield servers

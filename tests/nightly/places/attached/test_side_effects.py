@@ -513,6 +513,17 @@ def test_a_standby_that_is_not_attached_needs_consent(servers, user):
     asyncio.run(attach(servers, "side-effects", nodes=["db1"], user=user).prepare_load())
 
 
+@pytest.mark.parametrize("user", ["app", "plain"])
+def test_a_standby_that_only_relays_to_an_attached_node_needs_consent(servers, user):
+    servers.sql("GRANT CREATE ON DATABASE postgres TO plain")
+    servers.settle()
+    with servers.standby("db3", upstream="db2"):
+        assert_needs_consent(
+            servers, "db3 may stream from a standby that is not attached", nodes=["db1", "db3"], user=user
+        )
+        asyncio.run(attach(servers, nodes=["db1", "db2", "db3"], user=user).prepare_load())
+
+
 @skips.unless(None if Path(BIN).parent.name == "15" else "Debian's PostgreSQL 15")
 @pytest.mark.usefixtures("debians_build")
 def test_a_standby_that_is_too_old_to_have_slots_need_not_be_attached(servers):

@@ -24,8 +24,8 @@ LOG: Final = logging.getLogger("outlast.plugins.attached")
 RECONNECT_TIMEOUT_S: Final = 12.0
 """Covers two attempts of a subscriber, pg_recvlogical or pg_receivewal, which each retry after 5 s."""
 DECODING_RULES: Final = (
-    "Do not create logical slots or publications during a run, and attach every standby that has a logical slot. "
-    "Otherwise, a consumer could receive Outlast's rows and leave no trace."
+    "Do not create logical slots or publications during a run. Outlast's rows also reach your WAL archive, if you "
+    "have one. If a server that is restored from it has a logical slot, give the workload a database of its own."
 )
 _LOGICAL_SLOTS: Final = (
     "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical' AND NOT temporary"

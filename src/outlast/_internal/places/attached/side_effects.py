@@ -18,7 +18,7 @@ import psycopg
 from outlast._internal.base.errors import AbortedError, ClusterError, OutlastError, UnavailableError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.lab.clusters.diagnosis import CheckState, Diagnosis
-from outlast._internal.places.attached import unseen_standbys, write_guard
+from outlast._internal.places.attached import unseen_standbys, upstreams, write_guard
 from outlast._internal.places.attached.cluster import AttachedServers
 from outlast._internal.places.attached.consumer_traces import SAMPLE, SAMPLE_EVERY_S, SLOTS, ConsumerTraces
 from outlast._internal.places.attached.spec import LOAD_NAME, SIDE_EFFECTS, AttachedSpec
@@ -67,6 +67,7 @@ _EFFECTS: Final = {
     "hidden slots": "{} may not read pg_replication_slots, so an unseen consumer could receive the workload's rows",
     "hidden standbys": "{} may not read pg_stat_replication, so an unseen standby could decode the workload's rows",
     "unseen standby": "a standby that is not attached or does not answer could decode the workload's rows unseen",
+    "unknown upstream": "{} may stream from a standby that is not attached, which could decode the workload's rows",
     "unreachable": "{} does not answer, so it may have a logical slot that would receive the workload's rows",
     "no counts": "track_counts is off, so a brief publication of the workload's tables could go unnoticed",
     "event trigger": "the event trigger {} would fire for the workload's tables",
@@ -74,6 +75,7 @@ _EFFECTS: Final = {
 _REMEDIES: Final = {
     "hidden standbys": "let the user read pg_stat_replication",
     "unseen standby": "attach every standby, and grant pg_monitor so that Outlast can tell a standby from an archiver",
+    "unknown upstream": "attach every standby, and grant pg_monitor so that Outlast can see what each streams from",
     "unreachable": "start every node, and make sure that Outlast can connect to it",
     "no counts": "set track_counts = on",
 }
@@ -122,7 +124,9 @@ async def _unseen_standbys(cluster: AttachedServers, answering: Sequence[str]) -
         return {("unreachable", node) for node in silent}
     if any(consumer.name == OTHER_STANDBYS for consumer in await cluster.streaming_consumers()):
         return {("unseen standby", "")}
-    return set()
+    links = await cluster.query_nodes(upstreams.LINKS)
+    relayed = upstreams.nodes_with_unknown_upstream(cluster.attached.nodes, links)
+    return {("unknown upstream", node) for node in relayed}
 
 
 def _effects(listeners: Iterable[tuple[Any, ...]], *, emits_messages: bool = False) -> list[SideEffect]:

@@ -1,7 +1,8 @@
 """Finds the standbys whose logical slots Outlast cannot see, because they are not attached or do not answer.
 
 From PostgreSQL 16 on, a standby can decode the WAL, and its upstream server does not list its slots. An older standby
-cannot, and neither can pg_receivewal. Standbys often share a name and an address, so they are counted, not matched.
+cannot, and neither can pg_receivewal. Standbys often share a name and an address, so those that stream from an attached
+node are counted. That misses one that passes the WAL on to an attached node, which ``upstreams`` finds.
 """
 
 from __future__ import annotations
