@@ -96,3 +96,19 @@ def test_one_export_on_all_hosts_confirms_a_shared_archive(source, guesses):
     for host in stack.hosts:
         del host.files[SHARED]
     assert unconfirmed_shares(stack) == guesses
+
+
+@pytest.mark.parametrize(
+    ("names", "advice"),
+    [
+        (["a.sql"], "db3 has a.sql there; if this host has the directory too, add it with its files"),
+        (list("abcde"), "db3 has a, b, c and 2 more there;"),
+        ([".keep"], f"add the empty directory HOST{BACKUPS}"),
+    ],
+)
+def test_the_advice_names_what_a_peer_has_in_the_directory(prod, names, advice):
+    (prod / f"db3{BACKUPS}").mkdir(parents=True)
+    for name in names:
+        (prod / f"db3{BACKUPS}" / name).write_text("SELECT 1;\n")
+    (supplied,) = supplied_directories(*read_with(prod, COPY))
+    assert advice in supplied.as_used().lab

@@ -8,12 +8,13 @@ that it is missing, so a run in which a command uses it cannot pass.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
 from outlast._internal.base.documents import Documented
 from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.base.wording import joined
 from outlast._internal.deployment.hosts import FIRST_BOOT, Stack, StackHost
 from outlast._internal.deployment.stack.facts import host_facts, included_directories, postgres_home
 from outlast._internal.deployment.stack.named_directories import (
@@ -32,6 +33,7 @@ _PACKAGED: Final = re.compile(
 )
 """Matches the directories that come with Linux, or with the package of the program that uses them."""
 _CREATED: Final = "the lab creates the directory"
+_PEER_FILES_SHOWN: Final = 3
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,12 +43,14 @@ class SuppliedDirectory(Documented):
     Attributes:
         file: The first file that names it, on this machine.
         commands_in: The paths of the host's files whose commands name it. It is empty if a service needs it to start.
+        on_peer: What another host has in the directory, as a clause, or "" if none has a file there.
     """
 
     path: str
     file: str
     line: int
     commands_in: tuple[str, ...]
+    on_peer: str = ""
 
     def as_supplied(self) -> LabDifference:
         """Return the difference that is known before any run."""
@@ -62,6 +66,8 @@ class SuppliedDirectory(Documented):
 
     @property
     def _remedy(self) -> str:
+        if self.on_peer:
+            return f"{self.on_peer}; if this host has the directory too, add it with its files"
         return f"if your hosts have it, add the empty directory HOST{self.path}"
 
     def _difference(self, lab: str, *, is_used: bool) -> LabDifference:
@@ -80,23 +86,53 @@ def directories_to_create(stack: Stack, host: StackHost) -> list[str]:
 def supplied_directories(stack: Stack, host: StackHost) -> list[SuppliedDirectory]:
     """Return the directories that the lab creates on a guess."""
     mentions = [mention for mention in _mentions(stack, host) if host.origin_of(mention.source)]
-    data = host_facts(host)["data"].rstrip("/") or "/nonexistent"
-    shared = shared_directories(stack)
-    known = [*host.files, *host.empty_directories, data, postgres_home(host), *shared]
-    known += directories_created(host.text(FIRST_BOOT))
-    known += observed_directories(stack, host)
-    of_services = [mention.directory for mention in mentions if not mention.is_in_command]
     supplied = []
-    for path in dict.fromkeys(mention.directory for mention in mentions):
-        if _PACKAGED.fullmatch(path) or any(is_at_or_above(path, other) for other in known):
-            continue
-        if any(is_at_or_above(top, path) for top in (data, *shared)):
-            continue
-        own = [mention for mention in mentions if mention.directory == path]
-        is_for_service = any(is_at_or_above(path, other) for other in of_services)
-        sources = () if is_for_service else tuple(dict.fromkeys(mention.source for mention in own))
-        supplied.append(SuppliedDirectory(path, host.origin_of(own[0].source), own[0].line, sources))
+    for path in _unconfirmed(stack, host, mentions):
+        first = next(mention for mention in mentions if mention.directory == path)
+        supplied.append(
+            SuppliedDirectory(
+                path=path,
+                file=host.origin_of(first.source),
+                line=first.line,
+                commands_in=_files_with_commands(path, mentions),
+                on_peer=_content_on_peer(stack, path),
+            )
+        )
     return supplied
+
+
+def _unconfirmed(stack: Stack, host: StackHost, mentions: Sequence[DirectoryMention]) -> Iterator[str]:
+    """Yield each mentioned directory once, unless something shows that it exists."""
+    data = host_facts(host)["data"].rstrip("/") or "/nonexistent"
+    filled_by_programs = [data, *shared_directories(stack)]
+    existing = [*host.files, *host.empty_directories, postgres_home(host), *filled_by_programs]
+    existing += directories_created(host.text(FIRST_BOOT))
+    existing += observed_directories(stack, host)
+    for path in dict.fromkeys(mention.directory for mention in mentions):
+        exists = any(is_at_or_above(path, other) for other in existing)
+        is_made_by_program = any(is_at_or_above(top, path) for top in filled_by_programs)
+        if not (exists or is_made_by_program or _PACKAGED.fullmatch(path)):
+            yield path
+
+
+def _files_with_commands(path: str, mentions: Sequence[DirectoryMention]) -> tuple[str, ...]:
+    """Return the files whose commands name a directory, or () if a service needs it to start."""
+    for mention in mentions:
+        if not mention.is_in_command and is_at_or_above(path, mention.directory):
+            return ()
+    return tuple(dict.fromkeys(mention.source for mention in mentions if mention.directory == path))
+
+
+def _content_on_peer(stack: Stack, path: str) -> str:
+    """Return a clause that names the user's files in a directory on the first host that has any, or ""."""
+    for peer in stack.hosts:
+        inside = [file for file in sorted(peer.files) if file.startswith(f"{path}/") and peer.origin_of(file)]
+        names = [file.removeprefix(f"{path}/") for file in inside if not file.endswith((".keep", ".gitkeep"))]
+        if len(names) > _PEER_FILES_SHOWN:
+            names[_PEER_FILES_SHOWN:] = [f"{len(names) - _PEER_FILES_SHOWN} more"]
+        if names:
+            return f"{peer.name} has {joined(names)} there"
+    return ""
 
 
 def note_directories(stack: Stack) -> None:
