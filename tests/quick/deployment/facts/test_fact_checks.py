@@ -418,3 +418,19 @@ async def test_each_database_is_searched_for_libraries_or_listed_as_unobserved(
     await session.observe_databases(None)
     assert host.facts.missing_libraries == ["postgis", "vector"]
     assert host.facts.unobserved == unobserved
+
+
+@pytest.mark.parametrize(
+    ("problem", "is_verified", "expected"),
+    [
+        ("it expired on Jan 1", True, "error verified-certificate-expired db1"),
+        ("it expired on Jan 1", False, "warning cannot-certificate db1"),
+        ("it expires on Jan 9", True, "warning cannot-certificate db1"),
+    ],
+)
+def test_an_expired_certificate_is_an_error_if_any_host_verifies_certificates(problem, is_verified, expected):
+    fact = {"program": "patroni", "user": "postgres", "use": "certificate", "target": "/etc/api.crt"}
+    permissions = [fact | {"needed_by": "certfile", "problem": problem}]
+    assert found(("db1", "permissions", permissions), ("db2", "verifies_certificates", is_verified)) == [
+        expected
+    ]

@@ -20,6 +20,7 @@ from outlast._internal.lab.hosts.certificates import Authority
 from outlast._internal.places.as_written.reading.reader import read_stack
 from outlast._internal.places.as_written.sandbox import roots
 from outlast._internal.places.as_written.sandbox.script_marks import mark_scripts
+from outlast._internal.places.as_written.sandbox.stand_in_certificates import supply_certificates
 from outlast._internal.places.as_written.startup.comparison import (
     FileWatch,
     changed_settings,
@@ -40,8 +41,8 @@ def prod(tmp_path):
 def written(stack, top):
     """Write the hosts' files as a lab does, and return a watch over them."""
     fill_passwords(stack)
+    supply_certificates(stack, Authority(()))
     for host in stack.hosts:
-        roots.supply_certificates(host, stack, Authority(()))
         roots.supply_system(host, stack, {})
         mark_scripts(host)
         roots.write_root(top / host.name, host, {})
@@ -116,7 +117,7 @@ def test_an_expired_certificate_is_reported_and_stays_expired(prod, days, check,
     found = [item for item in review_clusters([str(prod)]).items if item.rule == "certificate-file-expired"]
     assert [item.severity for item in found] == ([severity] if severity else [])
     stack = read_stack([str(prod)])
-    roots.supply_certificates(stack.hosts[0], stack, Authority(()))
+    supply_certificates(stack, Authority(()))
     stand_in = stack.hosts[0].files[CERTIFICATE].content
     assert b"PRIVATE KEY" in stand_in and (expiry_of(stand_in, is_authority=False) < now) == (days < 0)
 

@@ -6,7 +6,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 from outlast._internal.deployment.facts import drift
-from outlast._internal.deployment.facts.model import WITHOUT_RELOAD, ObservedHost, RoleSetting, ServerFact
+from outlast._internal.deployment.facts.model import (
+    HAS_EXPIRED,
+    WITHOUT_RELOAD,
+    ObservedHost,
+    RoleSetting,
+    ServerFact,
+)
 from outlast._internal.deployment.facts.problem import FactProblem
 from outlast._internal.deployment.services import SERVER_OWNERS
 
@@ -93,7 +99,7 @@ def backup_problems(host: str, content: Mapping[str, Sequence[str]]) -> Iterator
         yield FactProblem("backup-directory-not-empty", host, {"directory": directory, "names": shown})
 
 
-def _permissions(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
+def _permissions(host: ObservedHost, hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:
     for permission in host.permissions:
         if permission.problem:
             words = {
@@ -105,9 +111,12 @@ def _permissions(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator
                 and permission.needed_by.startswith("/")
                 and permission.problem == "it does not exist"
             )
-            yield FactProblem(
-                "script-lacks-program" if is_optional else f"cannot-{permission.use}", host.name, words
-            )
+            rule = "script-lacks-program" if is_optional else f"cannot-{permission.use}"
+            if permission.problem.startswith(HAS_EXPIRED) and any(
+                other.verifies_certificates for other in hosts
+            ):
+                rule = "verified-certificate-expired"
+            yield FactProblem(rule, host.name, words)
 
 
 def _watchdog(host: ObservedHost, _hosts: Sequence[ObservedHost]) -> Iterator[FactProblem]:

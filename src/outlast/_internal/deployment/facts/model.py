@@ -22,6 +22,8 @@ WITHOUT_RELOAD: Final = ("haproxy", "etcd", "zookeeper", "vip-manager")
 
 LOCAL_SOCKET: Final = "local"
 ROLE_ATTRIBUTES: Final = ("SUPERUSER", "INHERIT", "LOGIN", "REPLICATION")
+HAS_EXPIRED: Final = "it expired on"
+"""The start of the problem of a certificate that has expired, as opposed to one that soon will."""
 DOES_NOT_EXIST: Final = "it does not exist"
 """The value of ``PermissionFact.problem`` for a missing file or directory."""
 DATABASES_LISTED_MAX: Final = 100
@@ -412,6 +414,7 @@ class ObservedHost:
         backup_content: The first names in pg_autoctl's ``backup_directory``, by its path.
         directories: Whether each directory that the copied files name exists.
         network_mounts: The source of each mount of a network file system, by mount point.
+        verifies_certificates: Whether the configuration of a service asks for certificates to be verified.
         unobserved: What could not be observed.
     """
 
@@ -444,6 +447,7 @@ class ObservedHost:
     backup_content: dict[str, list[str]] = field(default_factory=dict)
     directories: dict[str, bool] = field(default_factory=dict)
     network_mounts: dict[str, str] = field(default_factory=dict)
+    verifies_certificates: bool = False
     unobserved: list[str] = field(default_factory=list)
 
     @property

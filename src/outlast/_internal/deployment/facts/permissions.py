@@ -25,6 +25,7 @@ from outlast._internal.deployment.commands import (
 from outlast._internal.deployment.facts.model import PermissionFact, WatchdogFact
 from outlast._internal.deployment.facts.services import LiveHost, LiveService
 from outlast._internal.deployment.facts.sudo import sudo_problems
+from outlast._internal.deployment.formats.certificates import EXPIRY_NOTICE, asks_for_verification
 from outlast._internal.deployment.model.patroni_dynamic import PatroniDynamicConfig
 from outlast._internal.deployment.remote import ask, printable
 
@@ -44,8 +45,13 @@ check_device() { [ -w "$1" ] || why "$1"; }
 check_data() { [ -w "$1" ] && ! is_open_to "$1" 027 || why "$1"; }
 check_key() { [ -r "$1" ] && ! is_open_to "$1" 037 || why "$1"; }
 check_certificate() {
-  ending=$(openssl x509 -noout -enddate -checkend 0 -in "$1") || echo "$ending" | sed -n 's/^notAfter=/it expired on /p'
+  ending=$(openssl x509 -noout -enddate -in "$1" | sed -n 's/^notAfter=//p')
+  if [ -z "$ending" ] || openssl x509 -noout -checkend NOTICE_S -in "$1" >/dev/null; then return; fi
+  if openssl x509 -noout -checkend 0 -in "$1" >/dev/null; then echo "it expires on $ending"
+  else echo "it expired on $ending"
+  fi
 }
+check_authority() { [ "$(grep -c 'BEGIN CERTIFICATE' "$1")" != 1 ] || check_certificate "$1"; }
 check_ssh() {
   [ ! -e "$HOME/.ssh/config" ] || return
   keys=$(grep -ls 'PRIVATE KEY' "$HOME"/.ssh/*) || { echo "$HOME/.ssh holds no private key that it can read"; return; }
@@ -98,7 +104,7 @@ for question; do
     /*) [ "$(head -c 2 "$path")" != '#!' ] || { record script "$target"; head -c 262144 "$path"; };; esac;;
   esac
 done
-"""
+""".replace("NOTICE_S", f"{EXPIRY_NOTICE.total_seconds():.0f}")
 _HOLDERS: Final = r"""
 [ -e "$1" ] || [ -e "/proc/$2/root$1" ] && record fact exists
 ls -l "/proc/$2/fd" | grep -qF -e "-> $1" -e '-> /dev/watchdog' && record fact armed
@@ -113,7 +119,7 @@ _USES: Final[Mapping[str, Any]] = {
     **dict.fromkeys(("write", "data"), "write"),
     **dict.fromkeys(("archive", "stanza"), "archive"),
     **dict.fromkeys(("ssh", "known_hosts"), "ssh"),
-    "certificate": "certificate",
+    **dict.fromkeys(("certificate", "authority"), "certificate"),
 }
 _KEY_FILE: Final = re.compile(
     r"""(?im)^[\s-]*([\w-]*(?:(?:cert|key|ca|auth)[_-]?file|cert|key))\s*[:=]\s*['"]?(/[\w./@-]+)"""
@@ -145,6 +151,8 @@ async def observe_permissions(
         server_settings: The running PostgreSQL server's settings, for the paths and commands in them.
         dynamic: Patroni's settings in the DCS.
     """
+    stated = [code_of(service.text), *map("=".join, service.variables.items()), *service.argv]
+    host.facts.verifies_certificates |= asks_for_verification("\n".join([*stated, *server_settings.values()]))
     commands = list(_configured_commands(service, server_settings, dynamic))
     questions = list(_configured_files(host, service, server_settings))
     await _observe_access(host, service, commands, questions, "run")
@@ -262,7 +270,7 @@ async def _ask(host: LiveHost, service: LiveService, questions: list[_Question])
         problem = printable(records["problem"].get(key, ""))
         if (question.check, problem) == ("stanza", "unobserved"):
             host.facts.unobserved.append("access to pgBackRest's repository")
-        elif problem or question.check != "certificate":
+        elif problem or _USES[question.check] != "certificate":
             host.facts.permissions.append(
                 PermissionFact(
                     program,
@@ -336,7 +344,9 @@ def _configured_files(
             keys = service.pgbouncer.key_files
     for name, path in keys:
         yield _Question("key" if name == "ssl_key_file" else "read", path, name)
-        if "cert" in name.lower():
+        if re.search(r"(?i)(?<![a-z])ca", name):  # a bundle works for as long as any of its CAs does
+            yield _Question("authority", path, name)
+        elif "cert" in name.lower():
             yield _Question("certificate", path, name)
     for unit in host.facts.units:
         if (unit.name, unit.program) == (service.fact.unit, program) and unit.directory.startswith("/"):

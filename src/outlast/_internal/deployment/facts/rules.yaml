@@ -83,11 +83,17 @@ cannot-archive:
   consequence: While this node is the primary, WAL fills its disk, and the archive lacks its commits.
   correction: Mount or create the archive on {host}, and let {user} write to it.
 cannot-certificate:
-  title: A certificate has expired
+  title: A certificate has expired, or soon will
   severity: warning
   summary: "{program} on {host} uses the certificate {target} for {needed_by}, but {problem}"
   consequence: Clients that verify it cannot connect.
   correction: Renew it.
+verified-certificate-expired:
+  title: A certificate has expired, and the cluster verifies certificates
+  severity: error
+  summary: "{program} on {host} uses the certificate {target} for {needed_by}, but {problem}"
+  consequence: Whatever verifies it refuses each new connection. Old connections may hide that until a failover.
+  correction: Renew it. Then reload or restart each program that reads it.
 script-lacks-program:
   title: A script calls a missing program
   severity: warning

@@ -5,14 +5,23 @@ from __future__ import annotations
 import base64
 import contextlib
 import re
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from typing import Final
 
+EXPIRY_NOTICE: Final = timedelta(days=30)
+_VERIFIES: Final = re.compile(
+    r"(?i)\bverify[ _-](required|ca|full)\b|verify_client\W+required|cert.auth\W+true|\bclientcert=|\bcacert\b"
+)
 _CERTIFICATE: Final = re.compile(rb"-----BEGIN CERTIFICATE-----([^-]+)-----END CERTIFICATE-----")
 _VALIDITY: Final = re.compile(
     rb"\x30[\x1e\x20\x22](?:\x17\x0d|\x18\x0f)\d{12,14}Z(?:\x17\x0d|\x18\x0f)(\d{12}|\d{14})Z"
 )
 """Matches the DER sequence of notBefore and notAfter (RFC 5280, section 4.1.2.5)."""
+
+
+def asks_for_verification(configuration: str) -> bool:
+    """Return whether a program with this configuration verifies certificates."""
+    return bool(_VERIFIES.search(configuration))
 
 
 def expiry_of(pem: bytes, *, is_authority: bool) -> datetime | None:

@@ -20,6 +20,8 @@ from typing import TYPE_CHECKING, Final
 from outlast._internal.base.private_files import write_private
 
 if TYPE_CHECKING:
+    from cryptography import x509
+
     from outlast._internal.lab.hosts.base import Host
 
 TRUSTED: Final = "tls/ca.crt"
@@ -75,10 +77,31 @@ class Authority:
         issued = self._ca.issue_cert(*names, common_name=user, not_after=expires)
         return issued.private_key_pem.bytes() + self._reissued(issued.cert_chain_pems[0].bytes())
 
-    def with_expiry(self, pem: bytes, expires: datetime) -> bytes:
-        """Return the CA's certificate, or a result of ``issue``, with the same key and another expiry."""
-        key, begin, certificate = pem.partition(b"-----BEGIN CERTIFICATE-----")
-        return key + self._reissued(begin + certificate, expires)
+    def expired_certificate(self, expires: datetime) -> bytes:
+        """Return the CA's certificate with another expiry."""
+        return self._reissued(self.certificate, expires)
+
+    def imitate(self, original: x509.Certificate, pem: bytes) -> bytes:
+        """Return the key in `pem`, and a certificate for it with the subject, names, uses and dates of `original`."""
+        from cryptography import x509  # imported lazily: cryptography is optional
+
+        key = pem.partition(b"-----BEGIN CERTIFICATE-----")[0]
+        new = x509.CertificateBuilder(
+            x509.load_pem_x509_certificate(self.certificate).subject,
+            original.subject,
+            x509.load_pem_x509_certificate(pem).public_key(),
+            x509.random_serial_number(),
+            original.not_valid_before_utc.replace(tzinfo=None),
+            original.not_valid_after_utc.replace(tzinfo=None),
+        )
+        for extension in original.extensions:
+            if isinstance(extension.value, x509.SubjectAlternativeName | x509.ExtendedKeyUsage):
+                new = new.add_extension(extension.value, extension.critical)
+        issuer_key = x509.load_pem_x509_certificate(self.certificate).extensions.get_extension_for_class(
+            x509.SubjectKeyIdentifier
+        )
+        identifier = x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(issuer_key.value)
+        return key + self._signed(new.add_extension(identifier, critical=False))
 
     def _reissued(self, pem: bytes, expires: datetime | None = None) -> bytes:
         """Reissue a certificate with its IP addresses also listed as DNS names.
@@ -86,8 +109,6 @@ class Authority:
         Before version 15, libpq ignores subject alternative names of the IP address type.
         """
         from cryptography import x509  # imported lazily: cryptography is optional
-        from cryptography.hazmat.primitives import hashes, serialization
-        from cryptography.hazmat.primitives.asymmetric import ec
 
         old = x509.load_pem_x509_certificate(pem)
         end = expires or old.not_valid_after_utc
@@ -101,6 +122,12 @@ class Authority:
                 addresses = value.get_values_for_type(x509.IPAddress)
                 value = x509.SubjectAlternativeName([*value, *(x509.DNSName(str(ip)) for ip in addresses)])
             new = new.add_extension(value, extension.critical)
+        return self._signed(new)
+
+    def _signed(self, new: x509.CertificateBuilder) -> bytes:
+        from cryptography.hazmat.primitives import hashes, serialization
+        from cryptography.hazmat.primitives.asymmetric import ec
+
         key = serialization.load_pem_private_key(self._ca.private_key_pem.bytes(), None)
         assert isinstance(key, ec.EllipticCurvePrivateKey)
         return new.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)

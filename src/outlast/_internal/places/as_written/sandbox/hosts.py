@@ -35,6 +35,7 @@ from outlast._internal.places.as_written.sandbox import (
     script_marks,
     shares,
 )
+from outlast._internal.places.as_written.sandbox.stand_in_certificates import supply_certificates
 from outlast._internal.places.as_written.software import programs
 from outlast._internal.places.as_written.software.postgres_features import socket_links
 
@@ -124,19 +125,18 @@ async def make_hosts(lab: Lab, stack: Stack, builds: Mapping[str, programs.HostP
     routes = [*map(str, networks), *virtual]
     await _ip(lab, [f"address add {free(network)} dev {BRIDGE}" for network in networks])
     authority = Authority(virtual) if any(map(roots.tls_paths, stack.hosts)) else None
+    trusted = supply_certificates(stack, authority) if authority else b""
     shared = await _make_shared(lab, stack)
     traced = {}
     for host in stack.hosts:
-        if authority:
-            roots.supply_certificates(host, stack, authority)
         traced[host.name] = await _make_host(lab, host, stack, builds[host.name], routes, shared)
         if authority:
             await lab.hosts[host.name].put(store.CERTIFICATE, authority.issue(host.address))
     gap_evidence.save(lab.folder, gap_evidence.gaps_of(stack, traced))
     clients = await lab.add_host(CLIENT_HOST, str(client.ip))
     await _ip(clients, _network("eth0", [client], routes))
-    if authority:
-        await clients.put(AUTHORITY, authority.certificate)
+    if trusted:
+        await clients.put(AUTHORITY, trusted)
     await lab.preload([firmware.__name__, guest_client.__name__])
 
 

@@ -7,14 +7,12 @@ import json
 import os
 import re
 from collections.abc import Mapping
-from datetime import UTC, datetime
 from pathlib import Path, PurePosixPath
 from typing import Final
 
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.base.private_files import write_private
-from outlast._internal.deployment.formats.certificates import expiry_of
 from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
 from outlast._internal.deployment.model.host_names import HOSTS_FILE, host_entries
 from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
@@ -25,7 +23,6 @@ from outlast._internal.deployment.stack.facts import (
     statements,
 )
 from outlast._internal.deployment.stack.named_directories import STATED_PATH, is_directory_setting
-from outlast._internal.lab.hosts.certificates import Authority
 from outlast._internal.places.as_written.guest.init import SETTINGS, InitSettings
 from outlast._internal.places.as_written.guest.processes import SSH_USER
 from outlast._internal.places.as_written.production.directories import directories_to_create
@@ -78,33 +75,6 @@ def tls_paths(host: StackHost) -> dict[str, bool]:
         for key, path in STATED_PATH.findall(statements(host))
         if _TLS_KEY.search(key) and "ssh" not in (key + path).lower()
     }
-
-
-def supply_certificates(host: StackHost, stack: Stack, authority: Authority) -> None:
-    """Put the lab's certificates at the paths in a host's configuration.
-
-    The host's certificate is valid for its own names and for the virtual IP addresses. If a certificate among the
-    user's files has expired, so has its stand-in.
-    """
-    others = {
-        str(interface.ip) for other in stack.hosts if other is not host for interface in other.addresses
-    }
-    names = [
-        word
-        for name, address in stack.names.items()
-        if address not in others
-        for word in (name, address)
-        if "_" not in word
-    ]
-    pem = authority.issue(host.address, "localhost", "127.0.0.1", *names, *authority.aliases)
-    for path, is_authority in tls_paths(host).items():
-        stand_in, lab = authority.certificate if is_authority else pem, "the lab uses a valid one of its own"
-        expiry = (
-            expiry_of(host.files[path].content, is_authority=is_authority) if path in host.files else None
-        )
-        if expiry and expiry < datetime.now(UTC):
-            stand_in, lab = authority.with_expiry(stand_in, expiry), "the lab uses an expired one of its own"
-        host.change(path, HostFile(stand_in), _replaced(host, path, "a certificate or key", lab))
 
 
 def _replaced(host: StackHost, path: str, yours: str, lab: str) -> LabDifference:

@@ -4,22 +4,18 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from typing import Final
 
 from outlast._internal.deployment.commands import code_of
-from outlast._internal.deployment.formats.certificates import expiry_of
+from outlast._internal.deployment.formats.certificates import EXPIRY_NOTICE, asks_for_verification, expiry_of
 from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.program_files import ProgramFile
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
-NOTICE: Final = timedelta(days=30)
 _PATH: Final = re.compile(r"([\w-]*)\W*?(?<![\w.-])(/[\w@./-]+)")
 _AUTHORITY: Final = re.compile(r"(?i)(?<![a-z])ca|rootcert")
-_VERIFIES: Final = re.compile(
-    r"(?i)\bverify[ _-](required|ca|full)\b|verify_client\W+required|cert.auth\W+true|\bclientcert=|\bcacert\b"
-)
 _EXPIRED_EXAMPLE: Final = (
     "-----BEGIN CERTIFICATE-----MB4XDTIwMDEwMTAwMDAwMFoXDTIxMDEwMTAwMDAwMFo=-----END CERTIFICATE-----"
 )
@@ -48,10 +44,12 @@ _CHECK: Final = "check port 8008"
 def check_certificates(deployment: Deployment) -> Iterator[Problem]:
     """It is a warning if the certificate is still valid, or if no file asks for certificates to be verified."""
     now = datetime.now(UTC)
-    ending = [found for owner in deployment.program_files for found in _ending_before(owner, now + NOTICE)]
+    ending = [
+        found for owner in deployment.program_files for found in _ending_before(owner, now + EXPIRY_NOTICE)
+    ]
     if not ending:
         return
-    is_verified = any(_VERIFIES.search(code_of(owner.file.text)) for owner in deployment.program_files)
+    is_verified = any(asks_for_verification(code_of(owner.file.text)) for owner in deployment.program_files)
     for at, expiry in ending:
         words = {"path": at.text, "state": "expired" if expiry < now else "expires", "date": expiry.date()}
         yield Problem(at, words, is_certain=is_verified and expiry < now)
