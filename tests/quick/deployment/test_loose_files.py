@@ -167,7 +167,7 @@ def test_what_cannot_run_is_refused(tmp_path: Path, text: str, reason: str) -> N
 def test_gaps_have_their_file_and_line(tmp_path: Path) -> None:
     script = (
         '#!/bin/sh\nlog() { echo "a; b"; }\ncase $1 in\n start|stop) log x ;;\nesac\ncat <<END\nno command\nEND\n'
-        "aws ec2 x\nsudo -u x no-such-fence\necho 198.51.100.4 # 198.51.100.5\n"
+        "aws ec2 x\nsudo -u x no-such-fence | cat\necho 198.51.100.4 # 198.51.100.5\n"
     )
     callbacks = "  callbacks: {on_start: /srv/up.sh, on_stop: 'true && /srv/gone.sh'}\n"
     assert decisive(placed(tmp_path, {"p.yml": node(callbacks), "up.sh": script})) == [

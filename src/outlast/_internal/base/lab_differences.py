@@ -26,7 +26,10 @@ ENTIRE_FILE: Final = "this configuration"
 MISSING: Final = " is missing"
 """The end of ``LabDifference.yours`` after the name of a program or a file that the lab lacks."""
 LAB_GAP: Final = "lab_gap"
-"""A key in a run's notes. The value names something that the user's files need and the lab lacked, such as a script."""
+"""A key in a run's notes. The value names something that the user's files need and the lab lacked, such as a script.
+
+If the gaps that the run met lie only on some paths, the value maps each such ``FailurePath`` to its gap.
+"""
 FAILING_ARCHIVER: Final = "archive_command keeps failing in the lab"
 """The value of ``LabDifference.yours`` if the user's ``archive_command`` fails in the lab.
 
@@ -46,6 +49,8 @@ The assumption counts as a decisive ``LabDifference``: the assessment cannot pas
 """
 OPERATOR_NAME: Final = f"{NAME_PREFIX}simulated-operator"
 """The name by which the user accepts ``SIMULATED_OPERATOR``."""
+COPY_NETWORK: Final = "the network"
+"""The value of ``LabDifference.yours`` for how a scratch copy is isolated, which is known once the copy has started."""
 _NAME_LENGTH_MAX: Final = 48
 _NAMES_MAX: Final = 4
 _PLACES_MAX: Final = 3
@@ -56,6 +61,13 @@ ReplacedPart = Literal["routing", "failover", "replication"]
 ``routing`` is how clients reach the primary, ``failover`` is how a standby is promoted, and ``replication`` is
 what a commit waits for.
 """
+
+FailurePath = Literal["routing", "failover", "fencing", "rejoin"]
+"""Where a cluster can fail: between the clients and a primary, in promoting a standby, in stopping the old primary,
+or in bringing a node back.
+"""
+ROUTING_PROGRAMS: Final = ("haproxy", "pgbouncer", "keepalived", "vip-manager", "pgpool")
+"""The programs between the clients and the servers."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -101,15 +113,20 @@ class LabDifference(Documented):
         subject = self.lab if self.yours == ENTIRE_FILE else self.yours
         if self.yours.startswith("this ") and self.yours != ENTIRE_FILE:  # "this file" or "this line"
             subject = f"{PurePath(self.file).name} {subject.split(' ', 2)[-1]}"
-        words = re.sub(r"[^a-z0-9]+", "-", subject.lower()).strip("-")
-        if len(words) > _NAME_LENGTH_MAX or not subject.isascii():
-            words = f"{words[:_NAME_LENGTH_MAX].rpartition('-')[0]}-{zlib.crc32(subject.encode()):08x}"
-        return NAME_PREFIX + words
+        return name_of(subject)
 
     @property
     def place(self) -> str:
         """``file:line``, or the file alone."""
         return self.file if self.line is None else f"{self.file}:{self.line}"
+
+
+def name_of(subject: str) -> str:
+    """Return the name of a difference about a subject, such as a setting or a file's path."""
+    words = re.sub(r"[^a-z0-9]+", "-", subject.lower()).strip("-")
+    if len(words) > _NAME_LENGTH_MAX or not subject.isascii():
+        words = f"{words[:_NAME_LENGTH_MAX].rpartition('-')[0]}-{zlib.crc32(subject.encode()):08x}"
+    return NAME_PREFIX + words
 
 
 def differences_in(cluster: Mapping[str, object]) -> tuple[LabDifference, ...]:

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import contextlib
 import getopt
 import re
 import shlex
 from collections.abc import Iterator
-from itertools import groupby, takewhile
+from itertools import groupby, islice, takewhile
 from typing import Final, NamedTuple
 
 from outlast._internal.base.config.formats.cache import parsed_once
 from outlast._internal.deployment.formats.conf import is_conf, parse_conf
+from outlast._internal.deployment.formats.shell import ShellSyntaxError, SimpleCommand, simple_commands
 
 _SETTING: Final = re.compile(
     r"(?:(?:^\s*|[{,]\s*)((?:\w+_)?command|\w+_cmd|on_(?:start|stop|restart|reload|role_change)|pre_promote|before_stop"
@@ -100,8 +102,9 @@ def command_lines(text: str) -> Iterator[CommandLine]:
     for number, line in enumerate(code.split("\n"), start=1):
         # Skip the recovery_* settings. In Pgpool-II, they name scripts in the data directory, not on the PATH.
         if not line.lstrip().startswith("recovery_"):
-            for groups in _SETTING.findall(line):
-                yield CommandLine(number, "".join(groups[:3]), "".join(groups[3:]))
+            for *names, single_quoted, double_quoted, plain in _SETTING.findall(line):
+                command = single_quoted.replace("''", "'") + double_quoted.replace('\\"', '"') + plain
+                yield CommandLine(number, "".join(names), command)
 
 
 def with_constants(script: str) -> str:
@@ -161,6 +164,33 @@ def invocations(command: str) -> Iterator[ProgramCall]:
             yield from _invoked(list(group))
 
 
+def parsed_invocations(code: str) -> Iterator[ProgramCall]:
+    """Yield the calls in some lines of shell code, including those in substitutions.
+
+    If the code is incomplete, only its first call is certain.
+    """
+    try:
+        commands = simple_commands(code)
+    except ShellSyntaxError:
+        yield from islice(invocations(code), 1)
+        return
+    for command in commands:
+        yield from calls_of(command)
+
+
+def calls_of(command: SimpleCommand) -> Iterator[ProgramCall]:
+    """Yield the calls of one simple command, without those in its substitutions."""
+    words = []
+    for word in command.words:
+        is_expanded = re.search(r"[$<>=]\(|`|\$'|\$\{.*[\s'\"]", word)
+        if assignment := re.match(r"\w+(\[.*?\])?\+?=", word):
+            words.append("_=" if is_expanded or assignment[1] or "+" in assignment[0] else word)
+        else:
+            words.append("$_" if is_expanded else word)
+    with contextlib.suppress(ValueError):
+        yield from _invoked(shlex.split(" ".join(words).replace("\\\n", "")))
+
+
 def does_nothing(command: str) -> bool:
     """Return whether a shell command only prints, logs or returns a status."""
     unquoted = re.sub(r"""\"[^"$`]*\"|'[^']*'""", "", command)
@@ -175,7 +205,8 @@ def _invoked(words: list[str]) -> Iterator[ProgramCall]:
     sudo_user, is_wrapped = "", False
     for index, (before, word) in enumerate(zip(["", *words], words, strict=False)):
         if before == "-c" and " " in word:
-            for inner in invocations(word):
+            is_python = any(re.fullmatch(r"(\S*/)?python3?", earlier) for earlier in words[:index])
+            for inner in () if is_python else parsed_invocations(word):
                 yield inner._replace(sudo_user=sudo_user, is_wrapped=True) if sudo_user else inner
             return
         if before in ("-u", "-m"):

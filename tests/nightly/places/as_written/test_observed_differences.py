@@ -20,7 +20,10 @@ HOOK = """#!/bin/sh
 date > /var/backups/repmgr/at
 in-pipeline | cat
 silenced 2>/dev/null
-if false; then never-tried; fi
+/opt/by-path.sh 2>/dev/null
+sudo -u postgres by-sudo 2>/dev/null || true
+timeout 5 by-timeout
+if false; then never-tried; /opt/never-tried.sh; fi
 """
 
 
@@ -66,4 +69,7 @@ def test_a_lost_setting_and_what_a_hook_really_lacked_are_decisive(tmp_path):
         "your files lack /var/backups/repmgr",
         "in-pipeline is missing",
         "silenced is missing",
+        "/opt/by-path.sh is missing",
+        "by-sudo is missing",
+        "by-timeout is missing",
     }

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 _BLANK: Final = re.compile(r"(?:[ \t]|\\\n)*(?:#.*)?")
@@ -12,7 +13,8 @@ _OPERATOR: Final = re.compile(r";;&?|;&|&&|\|[|&]?|[;&()\n]")
 _KEYWORD: Final = re.compile(r"(?:[a-z]+|[{}!]|\[\[|\]\])(?=[ \t\n;&|()<>]|\\\n|\Z)")
 _FUNCTION: Final = re.compile(r"function[ \t]+([\w:.-]+)(?:[ \t]*\([ \t]*\))?|([\w:.-]+)[ \t]*\([ \t]*\)")
 _LITERAL: Final = re.compile(r"(?s)'[^']*'|\$'(?:\\.|[^\\'])*'")
-_ESCAPED: Final = re.compile(r"(?s)\\.|\$\$|`(?:\\.|[^\\`])*`")
+_ESCAPED: Final = re.compile(r"(?s)\\.|\$\$")
+_BACKQUOTED: Final = re.compile(r"(?s)`((?:\\.|[^\\`])*)`")
 _CASE_ENDS: Final = (";;", ";&", ";;&")
 _LIST_ENDS: Final = ("then", "elif", "else", "fi", "do", "done", "esac", "}", ")", "", *_CASE_ENDS)
 _WORD: Final = "<word>"
@@ -48,12 +50,33 @@ class ShellStatement:
         return next(iter(self.words.values()), "")
 
 
+@dataclass(slots=True)
+class SimpleCommand:
+    """A command with its arguments, wherever it is in a script: also in a pipeline, a subshell or a substitution.
+
+    Attributes:
+        start: The offset of its first character in the script.
+        words: Its words as they are written. Here-documents and redirections are not among them.
+        function: The name of the function that holds it, or "".
+        redirects_errors: Whether it, or a compound command around it, redirects the error output.
+    """
+
+    start: int
+    words: list[str]
+    function: str = ""
+    redirects_errors: bool = False
+
+
+def simple_commands(text: str) -> list[SimpleCommand]:
+    """Return every simple command of a script. Raises ShellSyntaxError."""
+    parser = _Parser(text)
+    parser.script()
+    return parser.commands
+
+
 def parse_script(text: str) -> list[ShellStatement]:
     """Return a script's outermost statements, without its background jobs. Raises ShellSyntaxError."""
-    try:
-        return _Parser(text).list_until("")
-    except RecursionError:
-        raise ShellSyntaxError("the script is nested too deeply") from None
+    return _Parser(text).script()
 
 
 def all_statements(statements: list[ShellStatement]) -> list[ShellStatement]:
@@ -83,6 +106,14 @@ class _Parser:
         self._text = text
         self._token_end = 0
         self._here_documents: list[re.Pattern[str]] = []
+        self.commands: list[SimpleCommand] = []
+        self._redirects_errors = False
+
+    def script(self) -> list[ShellStatement]:
+        try:
+            return self.list_until("")
+        except RecursionError:
+            raise ShellSyntaxError("the script is nested too deeply") from None
 
     def list_until(self, closer: str) -> list[ShellStatement]:
         statements = self._list()
@@ -165,6 +196,9 @@ class _Parser:
     def _command(self) -> ShellStatement:
         self._peek()
         statement = ShellStatement(self.position)
+        first_inside = len(self.commands)
+        outer_redirects_errors = self._redirects_errors
+        self._redirects_errors = False
         if function := self._skip(_FUNCTION):
             statement.function = function[1] or function[2]
             self.skip_newlines()
@@ -187,10 +221,15 @@ class _Parser:
             statement.inner = self._case()
         else:
             statement.words = self._words()
+            self.commands.append(SimpleCommand(statement.start, list(statement.words.values())))
         while self._peek() == _REDIRECT:
             self._redirection()
         if self._token_end <= statement.start:
             raise self._error("a command")
+        for command in self.commands[first_inside:]:
+            command.function = command.function or statement.function
+            command.redirects_errors |= self._redirects_errors
+        self._redirects_errors = outer_redirects_errors
         return statement
 
     def _conditional(self) -> None:
@@ -250,6 +289,10 @@ class _Parser:
     def _redirection(self) -> None:
         operator = self._skip(_REDIRECTION)
         target = self._word()
+        if operator and (
+            operator[0].startswith(("2>", "&>")) or (operator[0] == ">&" and not target.isdigit())
+        ):
+            self._redirects_errors = True
         if operator and operator[1] in ("<<", "<<-"):
             indent = r"\t*" if operator[1] == "<<-" else ""
             delimiter = re.escape(re.sub(r"""['"\\]""", "", target))
@@ -289,7 +332,9 @@ class _Parser:
         """Skip one character, quotation or expansion."""
         if self._skip(_ESCAPED) or (not is_quoted and self._skip(_LITERAL)):
             return
-        if self._is_at("$(("):
+        if backquoted := self._skip(_BACKQUOTED):
+            self._note_backquoted(backquoted)
+        elif self._is_at("$(("):
             self.position += 1
             self._enclosed("(", ")")
         elif self._is_at("$("):
@@ -304,6 +349,11 @@ class _Parser:
             raise self._error("a closing quote or bracket")
         else:
             self.position += 1
+
+    def _note_backquoted(self, backquoted: re.Match[str]) -> None:
+        with contextlib.suppress(ShellSyntaxError):  # the shell too parses it only when it gets there
+            for command in simple_commands(re.sub(r'\\([$`"\\])', r"\1", backquoted[1])):
+                self.commands.append(replace(command, start=backquoted.start(1) + command.start))
 
     def _enclosed(self, opener: str, closer: str, *, is_quoted: bool = False) -> None:
         self.position += len(opener)

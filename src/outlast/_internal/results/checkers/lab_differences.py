@@ -7,6 +7,8 @@ from dataclasses import replace
 from typing import Final
 
 from outlast._internal.base.lab_differences import (
+    ROUTING_PROGRAMS,
+    FailurePath,
     ReplacedPart,
     decisive_summary,
     described,
@@ -40,7 +42,7 @@ def difference_findings(cluster: Mapping[str, object]) -> list[Finding]:
 
 
 def unless_lacking(finding: Finding, cluster: Mapping[str, object], gap: object) -> Finding:
-    """Turn a failure into ``unknown`` if the lab lacked something that the user's files need.
+    """Turn a failure into ``unknown`` if the lab lacked something on the path that failed.
 
     The failure stands if the user accepted the differences, or if writes were lost under asynchronous
     replication, which can lose them in any lab.
@@ -48,9 +50,25 @@ def unless_lacking(finding: Finding, cluster: Mapping[str, object], gap: object)
     Args:
         gap: What the lab lacked, as recorded in the run's ``LAB_GAP`` note. It is falsy if the lab lacked nothing.
     """
+    if isinstance(gap, Mapping):
+        gap = next((gap[path] for path in _failed_paths(finding) if path in gap), None)
     if not gap or not _is_open_failure(finding, cluster) or _is_inherent(finding, cluster):
         return finding
     return _blaming_the_lab(finding, str(gap))
+
+
+def _failed_paths(finding: Finding) -> tuple[FailurePath, ...]:
+    """Return where a failure lies, by its symptom and by the hop at which the probes found the writes stuck."""
+    symptom, cause = definition_of(finding.name).symptom, finding.cause
+    if symptom in ("lost-writes", "two-writers"):
+        return ("fencing",)
+    if symptom in ("node-behind", "restore"):
+        return ("rejoin",)
+    if symptom == "outage" and cause and (cause.program in ROUTING_PROGRAMS or cause.step == "routing"):
+        return ("routing",)
+    if symptom in ("outage", "no-failover", "failover"):
+        return ("failover",)
+    return ("routing", "rejoin")  # such as a port or a feature that no longer works
 
 
 def unless_replaced(finding: Finding, cluster: Mapping[str, object]) -> Finding:

@@ -12,13 +12,7 @@ from typing import Final
 
 from outlast._internal.base.lab_differences import MISSING
 from outlast._internal.base.secrets.variables import detached_secrets
-from outlast._internal.deployment.commands import (
-    ProgramCall,
-    code_of,
-    command_lines,
-    invocations,
-    without_comments,
-)
+from outlast._internal.deployment.commands import parsed_invocations, without_comments
 from outlast._internal.deployment.formats.addresses import ADDRESS, host_and_port
 from outlast._internal.deployment.formats.consul import read_entries, with_switch_instead
 from outlast._internal.deployment.formats.settings import FileSetting
@@ -36,8 +30,12 @@ from outlast._internal.places.as_written.differences.haproxy_gaps import (
 )
 from outlast._internal.places.as_written.differences.lone_gaps import NO_ANSWER, NO_SCRIPT
 from outlast._internal.places.as_written.differences.memory_gaps import fit_memory
+from outlast._internal.places.as_written.differences.program_calls import (
+    ScriptTracing,
+    WrittenCall,
+    written_calls,
+)
 from outlast._internal.places.as_written.production.entry import virtual_addresses
-from outlast._internal.places.as_written.sandbox.script_marks import is_traced
 from outlast._internal.places.as_written.software.packages import provider_of
 from outlast._internal.places.as_written.software.programs import is_fetched, layers, locate
 from outlast._internal.postgres.builds.fetch_consent import is_fetch_allowed
@@ -124,47 +122,28 @@ def note_gaps(stack: Stack) -> None:
 def _note_commands(
     stack: Stack, host: StackHost, file: HostFile, commands: Sequence[FileSetting] = (), path: str = ""
 ) -> None:
-    """Record the programs that a file runs and the lab lacks.
+    """Record the programs that a file runs and the lab lacks, except those that a run would show to be missing.
 
     `commands` are the commands in the host's keepalived configuration. Only those that come from `file` are checked.
-    If the file is a traced script at `path`, a run shows which plain commands it lacks.
     """
-    code = code_of(file.text)
-    functions = re.findall(r"(?m)^[ \t]*(?:function\s+|(?=[\w-]+\s*\(\)))([\w-]+)", code)
-    lines = [(line.line, line.text) for line in command_lines(file.text)]
-    lines += [(command.line or 1, command.text) for command in commands if command.file == file.origin]
-    for number, command in lines:
-        for call in invocations(command):
-            program = call.program
-            if _CLOUD_PROGRAMS.fullmatch(PurePosixPath(program).name):
-                stack.differ(
-                    file.origin,
-                    "this line calls a cloud or container API",
-                    "the lab has no route to it",
-                    line=number,
-                )
-            elif program not in functions and not _exists(host, program):
-                if _will_be_fetched(PurePosixPath(program)):
-                    stack.to_fetch.add(PurePosixPath(program).name)
-                elif any(secret.startswith(program) for secret in detached_secrets(file.text)):
-                    stack.differ(file.origin, _DETACHED_SECRET, "the command fails in the lab", line=number)
-                elif not _would_be_seen(host, path, number, call):
-                    stack.differ(file.origin, program + MISSING, missing_program_effect(program), line=number)
-
-
-def _would_be_seen(host: StackHost, path: str, line: int, call: ProgramCall) -> bool:
-    """Return whether a run would show that a script has tried a missing command.
-
-    A pipeline or a substitution hides the exit code, which leaves only the shell's message. If the script discards that
-    too, the command must be reported in advance, unless its capitals show that it is a word of SQL.
-    """
-    if call.sudo_user or call.is_wrapped or re.search("[/.]", call.program) or not is_traced(host, path):
-        return False
-    script = host.text(path)
-    text = script.split("\n")[line - 1]
-    hides_code = re.search(r"(?<!\|)\|(?!\|)|\$\(|`", text)
-    hides_message = re.search(r"[2&]>", text) or re.search(r"\bexec\b.*[2&]>", script)
-    return call.program.isupper() or not (hides_code and hides_message)
+    calls = list(written_calls(file.text))
+    for command in commands:
+        if command.file == file.origin:
+            calls += [WrittenCall(command.line or 1, call) for call in parsed_invocations(command.text)]
+    tracing = ScriptTracing(host, path)
+    for written in calls:
+        program = written.call.program
+        differ = partial(stack.differ, file.origin, line=written.line)
+        if _CLOUD_PROGRAMS.fullmatch(PurePosixPath(program).name):
+            differ("this line calls a cloud or container API", "the lab has no route to it")
+        elif _exists(host, program) or tracing.is_function(program):
+            continue
+        elif _will_be_fetched(PurePosixPath(program)):
+            stack.to_fetch.add(PurePosixPath(program).name)
+        elif any(secret.startswith(program) for secret in detached_secrets(file.text)):
+            differ(_DETACHED_SECRET, "the command fails in the lab")
+        elif not tracing.shows_missing(written):
+            differ(program + MISSING, missing_program_effect(program))
 
 
 def _will_be_fetched(program: PurePosixPath) -> bool:

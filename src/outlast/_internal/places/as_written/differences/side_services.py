@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import posixpath
 import re
+from collections.abc import Mapping
 from typing import Final
 
-from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.base.lab_differences import ROUTING_PROGRAMS, FailurePath, LabDifference
 from outlast._internal.deployment.commands import code_of
 from outlast._internal.deployment.formats.units import UNIT_DIRECTORIES, enabled_units
 from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
@@ -40,6 +41,18 @@ _SIGNALS_ITSELF: Final = re.compile(
 )
 """Matches the ``kill`` with which a unit stops or reloads its own process. Such a line names no cluster program."""
 _JOB: Final = re.compile(r".*/systemd/.*\.(timer|socket|path|mount)|/etc/cron.*|/var/spool/cron.*")
+SKIPPED_JOB: Final = "this file starts something"
+_RARE_TIMER: Final = re.compile(
+    r"OnCalendar\s*=\s*(?!minutely|(\S+\s+)?\*:(\*|\d+[/,])).*|On\w+Sec\s*=\s*[\d.]+\s*[hdw].*"
+)
+_FREQUENT_CRON_LINE: Final = re.compile(r"\s*(@reboot|(\*|\S*[/,-]\S*)\s+\*\s)")
+_PATH_COMMANDS: Final[Mapping[FailurePath, str]] = {
+    "routing": rf"\b({'|'.join(ROUTING_PROGRAMS)})|\bpcp_\w+|\bip +a\w* +(add|del)",
+    "failover": r"(\b|_)(promote|failover|(re)?start)\b",
+    "fencing": r"\b(stop|p?kill(all)?|reboot|poweroff|shutdown|iptables|nft|\w*read_only|synchronous_standby_names)\b",
+    "rejoin": r"\b((re)?start|reinit|rejoin|follow|clone|pg_rewind|pg_basebackup)\b",
+}
+"""Matches the commands with which a job takes part in each path."""
 _IDLE_UNIT: Final = b"[Service]\nType=oneshot\nRemainAfterExit=on\n"
 """The no-op unit that replaces a skipped service. Other units and scripts can still start it and wait for it."""
 
@@ -61,7 +74,7 @@ def leave_out_side_services(stack: Stack) -> None:
         for path in filter(_JOB.fullmatch, host.files):
             stack.differ(
                 host.source(path).file,
-                "this file starts something",
+                SKIPPED_JOB,
                 "the lab starts only services",
                 decisive=not _is_routine(host, path),
             )
@@ -95,11 +108,18 @@ def _unit_files(host: StackHost, name: str) -> list[str]:
 
 
 def _text_of(host: StackHost, paths: list[str]) -> str:
-    """Return the commands in the files at `paths`, together with the text of the scripts that they run."""
+    """Return the commands in the files at `paths`, together with the text of the scripts that they may run."""
+    commands = _commands_in(host, paths)
+    return "\n".join([commands, *(code_of(host.text(path)) for path in _scripts_of(host, commands))])
+
+
+def _commands_in(host: StackHost, paths: list[str]) -> str:
     commands = re.sub(r"(?m)^(?!Exec)\w+=.*", "", "\n".join(code_of(host.text(path)) for path in paths))
-    commands = _SIGNALS_ITSELF.sub(r"\1\2", commands)
-    scripts = [path for path in files_named(host, (), [commands]) if host.text(path).startswith("#!")]
-    return "\n".join([commands, *(code_of(host.text(path)) for path in scripts)])
+    return _SIGNALS_ITSELF.sub(r"\1\2", commands)
+
+
+def _scripts_of(host: StackHost, commands: str) -> list[str]:
+    return [path for path in files_named(host, (), [commands]) if host.text(path).startswith("#!")]
 
 
 def _replace_unit(host: StackHost, name: str, difference: LabDifference) -> None:
@@ -109,11 +129,43 @@ def _replace_unit(host: StackHost, name: str, difference: LabDifference) -> None
     host.change(f"{UNIT_DIRECTORIES[0]}/{name}.service", HostFile(_IDLE_UNIT), difference)
 
 
+def _job_name(job: str) -> str:
+    return posixpath.basename(job).removesuffix(".timer").removesuffix(".socket")
+
+
+def _job_files(host: StackHost, job: str) -> list[str]:
+    stated = re.findall(r"(?m)^Unit=(\S+)\.service", host.text(job))
+    return [job, *_unit_files(host, next(iter(stated), _job_name(job)))]
+
+
 def _is_routine(host: StackHost, job: str) -> bool:
     """Return whether a timer or a cron file looks like routine work that leaves the cluster's state alone."""
-    name = posixpath.basename(job).removesuffix(".timer").removesuffix(".socket")
-    stated = re.findall(r"(?m)^Unit=(\S+)\.service", host.text(job))
-    text = _text_of(host, [job, *_unit_files(host, next(iter(stated), name))])
-    return bool(_SIDE_NAME.fullmatch(name) or _ROUTINE_WORK.search(text)) and not _CHANGES_CLUSTER.search(
-        text
-    )
+    text = _text_of(host, _job_files(host, job))
+    looks_routine = _SIDE_NAME.fullmatch(_job_name(job)) or _ROUTINE_WORK.search(text)
+    return bool(looks_routine) and not _CHANGES_CLUSTER.search(text)
+
+
+def paths_of_job(host: StackHost, job: str) -> tuple[FailurePath, ...]:
+    """Return the paths on which a job's commands act. There are none if it would hardly run during a failure."""
+    if not _runs_often(job, code_of(host.text(job))):
+        return ()
+    commands = _commands_in(host, _job_files(host, job))
+    scripts = {posixpath.basename(path): code_of(host.text(path)) for path in _scripts_of(host, commands)}
+    # A script counts only if its name is written out. A word such as "patroni" also names the directory of its hooks.
+    everything = "\n".join([commands, *scripts.values()])
+    called = [code for name, code in scripts.items() if name in everything]
+    found: set[FailurePath] = set()
+    for line in "\n".join([commands, *called]).splitlines():
+        if re.search(_PATH_COMMANDS["routing"], line):  # restarting a proxy promotes no node
+            found.add("routing")
+        else:
+            found.update(path for path, commands in _PATH_COMMANDS.items() if re.search(commands, line))
+    return tuple(sorted(found))
+
+
+def _runs_often(job: str, text: str) -> bool:
+    """Return whether a job runs at boot, or more often than hourly."""
+    if job.endswith(".timer"):
+        triggers = re.findall(r"(?m)^On(?:Calendar|\w+Sec)\s*=.*", text)
+        return not all(map(_RARE_TIMER.fullmatch, triggers))
+    return any(map(_FREQUENT_CRON_LINE.match, text.splitlines()))

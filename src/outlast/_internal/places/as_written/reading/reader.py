@@ -44,7 +44,7 @@ from outlast._internal.places.as_written.production.formation import complete_fo
 from outlast._internal.places.as_written.production.rule_settings import rule_settings
 from outlast._internal.places.as_written.reading.arguments import listed_files
 from outlast._internal.places.as_written.reading.known_stacks import KnownStack, recall, remember
-from outlast._internal.places.as_written.sandbox.gap_evidence import note_of
+from outlast._internal.places.as_written.sandbox.gap_evidence import ALL_PATHS, gaps_on, note_of
 from outlast._internal.places.as_written.sandbox.patroni_files import hold_back
 from outlast._internal.places.as_written.section import ROUTE, SYSTEM, MonitorFacts, StackFacts, facts_of
 from outlast._internal.review.files.observed import unobserved
@@ -278,7 +278,7 @@ def _document(
     section = StackFacts(
         files=[str(Path(path).absolute()) for path in paths],
         patch=dict(patch or {}),
-        gap=next(map(note_of, stack.gaps), ""),
+        gap=next(map(note_of, gaps_on(stack, *ALL_PATHS)), ""),
         digest=stack.digest(),
         unobserved=unobserved(stack),
         manager=facts.manager_of(stack),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
@@ -10,16 +11,19 @@ from typing import Final, Protocol
 
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.documents import JSON
 from outlast._internal.base.lab_differences import MISSING, LabDifference
 from outlast._internal.base.secrets import hide
-from outlast._internal.deployment.commands import invocations
 from outlast._internal.drill.run.node_logs import end_of
 from outlast._internal.lab.hosts.base import Lab
 from outlast._internal.places.as_written.differences.gaps import is_provided, missing_program_effect
+from outlast._internal.places.as_written.differences.lone_gaps import NO_SCRIPT
+from outlast._internal.places.as_written.differences.program_calls import functions_in, written_calls
 from outlast._internal.places.as_written.guest.journal import UNSUPPORTED
 from outlast._internal.places.as_written.sandbox import directory_use, gap_evidence, hosts
+from outlast._internal.places.as_written.sandbox.script_calls import script_texts
 from outlast._internal.places.as_written.section import facts_of
-from outlast._internal.results.history.scripts import NOT_FOUND, TracedCall
+from outlast._internal.results.history.scripts import NOT_FOUND, TracedCall, TracedStep
 
 _NOT_FOUND: Final = re.compile(r"(\S+): (?:command )?not found")
 _PATH: Final = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin")
@@ -51,14 +55,26 @@ class MetDifferences:
         """Return the commands that were missing or unsupported, and the supplied directories that were used."""
         return [*self._missing_commands, *self._unsupported_commands(), *self._used_directories()]
 
-    def gap(self) -> str:
-        """Return the first gap that the run has met and the user has not accepted, or ""."""
+    def gap(self) -> JSON:
+        """Return the note ``LAB_GAP`` for the gaps that the run has met and the user has not accepted."""
         gaps = gap_evidence.load(self._cluster.lab.folder)
-        called = {call.path for call in self._calls}
-        logs = self._all_logs() if any(gap.hook for gap in gaps) else ""
-        met = [*(gap.difference for gap in gaps if gap.was_met(called, logs)), *self._missing_commands]
+        logs = self._logs_by_program() if any(gap.hook or gap.host for gap in gaps) else {}
+        met = [(gap.difference, gap.paths_met(self._calls, logs)) for gap in gaps]
+        for missing in self._missing_commands:
+            if not self._is_mistake_of_one_host(missing):
+                met.append((missing, gap_evidence.ALL_PATHS))
         accepted = self._cluster.spec.accepted_differences
-        return next((gap_evidence.note_of(gap) for gap in met if gap.name not in accepted), "")
+        return gap_evidence.run_note((gap, paths) for gap, paths in met if gap.name not in accepted)
+
+    def _is_mistake_of_one_host(self, missing: LabDifference) -> bool:
+        """Return whether a script calls a missing script, although its copies on the other hosts lack nothing."""
+        if missing.lab != NO_SCRIPT:
+            return False
+        program = missing.yours.removesuffix(MISSING)
+        scripts = {host: script_texts(self._cluster.lab.hosts[host].folder) for host in self._hosts}
+        callers = {path for path, text in scripts.pop(missing.file).items() if program in text}
+        copies = [(peer, own[path]) for peer, own in scripts.items() for path in callers.intersection(own)]
+        return bool(copies) and all(program not in text or self._has(peer, program) for peer, text in copies)
 
     @cached_property
     def _calls(self) -> list[TracedCall]:
@@ -68,9 +84,12 @@ class MetDifferences:
     def _secrets(self) -> list[str]:
         return self._cluster.script_secrets()
 
-    def _all_logs(self) -> str:
-        paths = [path for host in self._hosts for path in self._cluster.log_files(host).values()]
-        return "\n".join(end_of(path).decode(errors="replace") for path in paths)
+    def _logs_by_program(self) -> dict[str, str]:
+        logs: dict[str, str] = defaultdict(str)
+        for host in self._hosts:
+            for program, path in self._cluster.log_files(host).items():
+                logs[program] += end_of(path).decode(errors="replace")
+        return logs
 
     def _refused(self, host: str) -> list[str]:
         """Return the distinct lines of a host's log of commands that were not found, or that the lab refused."""
@@ -94,10 +113,20 @@ class MetDifferences:
         for line in self._refused(host):
             if missing := _NOT_FOUND.fullmatch(line):
                 yield missing[1]
-        for call in self._calls:  # a script may discard the shell's message
+        for call in self._calls:
             for step in call.steps if call.host == host else ():
-                if step.exit_code == NOT_FOUND and not step.error_output:
-                    yield from (called.program for called in list(invocations(step.text))[-1:])
+                if step.exit_code == NOT_FOUND:
+                    yield from self._programs_of(call, step)
+
+    def _programs_of(self, call: TracedCall, step: TracedStep) -> Iterator[str]:
+        """Yield the program of a statement that exited with 127, unless it is a function that passed the code on."""
+        script = script_texts(self._cluster.lab.hosts[call.host].folder)[call.path]
+        functions = functions_in(script)
+        for written in written_calls(script):
+            program = written.call.program
+            is_in_step = program in step.text or step.text.endswith("…")
+            if written.line == step.line and is_in_step and program not in functions:
+                yield program
 
     def _has(self, host: str, program: str) -> bool:
         paths = (Path(directory, program) for directory in _PATH)

@@ -21,7 +21,7 @@ from outlast._internal.deployment.formats.shell import ShellStatement, all_state
 from outlast._internal.drill.run.node_logs import end_of
 from outlast._internal.places.as_written.guest.script_watch import SLOW_S, TRACE_LOG, WatchedCall, WatchedStep
 from outlast._internal.places.as_written.sandbox.script_marks import SOURCES, MarkedScript
-from outlast._internal.results.history.scripts import NOT_EXECUTABLE, TracedCall, TracedStep
+from outlast._internal.results.history.scripts import NOT_EXECUTABLE, NOT_FOUND, TracedCall, TracedStep
 
 CALLS_MAX: Final = 10
 """How many calls of a script are kept from before the workload, and how many from each end of the workload."""
@@ -76,6 +76,14 @@ def read_calls(host: TracedHost, started: datetime, secrets: Sequence[str]) -> l
     return calls
 
 
+def script_texts(folder: Path) -> dict[str, str]:
+    """Return the text of each traced script of the host with that directory, by path."""
+    if not (folder / SOURCES).exists():
+        return {}
+    scripts = map(MarkedScript.from_document, json.loads((folder / SOURCES).read_text()))
+    return {script.path: script.text for script in scripts}
+
+
 def _condense(calls: Iterable[TracedCall]) -> list[TracedCall]:
     """Merge the repeats among one script's calls, and limit their number."""
     merged: list[TracedCall] = []
@@ -87,7 +95,15 @@ def _condense(calls: Iterable[TracedCall]) -> list[TracedCall]:
     before = [call for call in merged if call.at_s < 0]
     during = merged[len(before) :]
     del during[CALLS_MAX:-CALLS_MAX]
-    return before[-CALLS_MAX:] + during
+    kept = before[-CALLS_MAX:] + during
+    for call in merged:  # a missing command prevents a pass, so its only trace must stay
+        if not _lines_not_found([call]) <= _lines_not_found(kept):
+            kept.append(call)
+    return sorted(kept, key=lambda call: call.at_s)
+
+
+def _lines_not_found(calls: Iterable[TracedCall]) -> set[int]:
+    return {step.line for call in calls for step in call.steps if step.exit_code == NOT_FOUND}
 
 
 def _result(call: TracedCall) -> object:

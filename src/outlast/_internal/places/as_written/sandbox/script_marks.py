@@ -42,6 +42,7 @@ from outlast._internal.places.as_written.sandbox import host_secrets
 
 SOURCES: Final = "scripts.json"
 """The file in a host's directory that lists its ``MarkedScript`` entries."""
+TRACED_SCRIPTS: Final = "your shell scripts"
 _SHEBANG: Final = re.compile(r"#! *\S*/(?:env +(?:-S +)?)?(?:ba|da)?sh(?: +-[euxl]+)* *\n")
 _COULD_NOTICE: Final = re.compile(
     r"""(?mx)
@@ -54,6 +55,7 @@ _COULD_NOTICE: Final = re.compile(
       \$\{?(?:0|BASH_SOURCE)\}?"?(?![^\s;)|`])
     """
 )
+_MARKED_OFFSET: Final = re.compile(r"\$\(\(_outlast_\w+=(\d+)\)\)")
 _PROBE_SETTING: Final = r"(?:restore_command|external-check|^[ \t]*script\b|\{[ \t]*script\b|ExecCondition)"
 
 
@@ -107,7 +109,7 @@ def mark_scripts(host: StackHost) -> list[MarkedScript]:
         marked = marked_text(script, descriptor)
         if marked != text and text.encode() == file.content:
             lab = "the lab's copies report each command that they run"
-            traced = LabDifference(file=file.origin, yours="your shell scripts", lab=lab, decisive=False)
+            traced = LabDifference(file=file.origin, yours=TRACED_SCRIPTS, lab=lab, decisive=False)
             host.change(path, replace(file, content=marked.encode()), traced)
             scripts.append(script)
     if scripts:
@@ -115,12 +117,16 @@ def mark_scripts(host: StackHost) -> list[MarkedScript]:
     return scripts
 
 
-def is_traced(host: StackHost, path: str) -> bool:
-    """Return whether a lab will follow the script at `path`."""
+def traced_statements(host: StackHost, path: str) -> set[int]:
+    """Return the offsets of the simple commands whose exit codes a lab will see."""
     if not host.origin_of(path):
-        return False
-    copy = replace(host, files=dict(host.files), expected={})
-    return any(script.path == path for script in mark_scripts(copy))
+        return set()
+    copy = replace(host, files=dict(host.files), expected={}, changes=[])
+    mark_scripts(copy)
+    marked = {int(offset) for offset in _MARKED_OFFSET.findall(copy.text(path))}
+    if not marked:
+        return set()
+    return marked & {found.start for found in all_statements(parse_script(host.text(path))) if found.words}
 
 
 def marked_text(script: MarkedScript, descriptor: int, directory: str = MARKS) -> str:
