@@ -67,7 +67,7 @@ class FailureSelection:
 
     @property
     def accepted_differences(self) -> tuple[str, ...]:
-        """The names of the accepted differences. They cannot be checked in advance, because a run may reveal one."""
+        """The names of the accepted differences."""
         return tuple(filter(is_difference_name, self.accepted))
 
     @property

@@ -25,7 +25,7 @@ from outlast._internal.base.config.cluster import NODES_MAX
 from outlast._internal.base.config.document import kind_of
 from outlast._internal.base.config.formats.base import Path as KeyPath
 from outlast._internal.base.errors import ConfigError, OutlastError, UnavailableError
-from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.base.lab_differences import COPY_NETWORK, LabDifference
 from outlast._internal.deployment.formats.errors import NotEditableError
 from outlast._internal.experiments.campaigns.outcome import RunEnd
 from outlast._internal.lab.interfaces.assessment import FailureMode
@@ -273,7 +273,7 @@ class _ManifestCopyPlace(KubernetesPlace):
             outcome += ", so SQL that only names another host is run"
         self.request.progress(outcome)
         network = LabDifference(
-            file=self._manifest.cluster.file, yours="the network", lab=outcome, decisive=False
+            file=self._manifest.cluster.file, yours=COPY_NETWORK, lab=outcome, decisive=False
         )
         spec = replace(self.subject.spec, differences=(*self._differences(), network))
         warnings = (*self.subject.warnings, outcome) if problem else self.subject.warnings

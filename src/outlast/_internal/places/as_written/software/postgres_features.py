@@ -52,6 +52,7 @@ _FEATURES: Final = (
     BuildFeature("GSSAPI", "gss_accept_sec_context", rf"{_HBA_METHOD}gss\b"),
     BuildFeature("PAM", "pam_authenticate", rf"{_HBA_METHOD}pam\b"),
 )
+FEATURE_NAMES: Final = tuple(feature.name for feature in _FEATURES)
 
 
 @cache

@@ -29,6 +29,7 @@ from outlast._internal.places.as_written.running.cluster import COMMAND_S, Stack
 
 CHANGED_FILE: Final = "the lab's start changed or removed it"
 CHANGED_SETTING: Final = "another value is in effect in the started lab"
+SERVER_SETTINGS: Final = "PostgreSQL's settings"
 _NOT_COMPARED: Final = "the lab could not log in to compare them"
 _NOT_KEPT: Final = re.compile(rf"/(dev|proc|sys|run|var/run|tmp)/.*|{STOPPED}")
 """Matches the files that a boot replaces, and the list of units that only steers the lab's start."""
@@ -107,9 +108,7 @@ async def setting_differences(cluster: StackCluster, stack: Stack) -> list[LabDi
             async with await cluster.connect(host, timeout_s=COMMAND_S) as connection:
                 rows = await (await connection.execute(_FILE_SETTINGS)).fetchall()
         except psycopg.Error:  # pg_hba on a monitor or a witness need not admit Outlast
-            return [
-                LabDifference(file=host, yours="PostgreSQL's settings", lab=_NOT_COMPARED, decisive=False)
-            ]
+            return [LabDifference(file=host, yours=SERVER_SETTINGS, lab=_NOT_COMPARED, decisive=False)]
         # A manager's file overrides the user's other files in production too, except for postgresql.auto.conf.
         generated = (
             ("/postgresql.conf",) if "patroni" in cluster.facts["hosts"][host]["units"] else GENERATED_FILES

@@ -1,0 +1,55 @@
+"""Recognises the names of the differences that only a started lab or a run can reveal."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Iterator
+from typing import Final
+
+from outlast._internal.base.config import ClusterSpec
+from outlast._internal.base.lab_differences import MISSING, NAME_PREFIX, name_of
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.deployment.stack.facts import statements
+from outlast._internal.places.as_written.production.auth_query import login_differences
+from outlast._internal.places.as_written.production.named_features import NamedFeatures
+from outlast._internal.places.as_written.reading.reader import stack_of
+from outlast._internal.places.as_written.sandbox.script_marks import TRACED_SCRIPTS
+from outlast._internal.places.as_written.sandbox.stand_in_certificates import CERTIFICATE_OR_KEY
+from outlast._internal.places.as_written.software.postgres_features import FEATURE_NAMES
+from outlast._internal.places.as_written.startup.comparison import SERVER_SETTINGS
+
+_OPEN_ENDED: Final = re.compile(rf"{NAME_PREFIX}(a-script-ran-.+|[a-z]+(-ii)?-\d[\w-]*|.+-[0-9a-f]{{8}})")
+"""Matches the names that hold a script's arguments, a program's version, or the checksum of a long name."""
+_SETTING: Final = re.compile(r"(?m)^[ \t-]*([\w.-]+)[ \t]*[=: ]|--([\w-]+)")
+_WORD: Final = re.compile(r"[\w./+-]+")
+_BELOW_VARIABLE: Final = re.compile(r"""\$(?:\w+|\{.*?\}|\(.*?\))"?(/[\w./+-]+)""")
+
+
+class LateNames:
+    """The names of the differences that a lab of the user's files may reveal.
+
+    Attributes:
+        exact: The names that can be listed. Each is about a file, a setting or a command in the user's files.
+    """
+
+    def __init__(self, spec: ClusterSpec) -> None:
+        stack = stack_of(spec)
+        texts = [statements(host, unread_too=True) for host in stack.hosts]
+        text = "\n".join([*texts, stack.live_settings.text if stack.live_settings else ""])
+        supplied = [*login_differences(spec, stack), *NamedFeatures.of(spec, stack).differences(stack.origin)]
+        self.exact = {*map(name_of, _subjects(stack, text)), *(difference.name for difference in supplied)}
+        scripts = {posixpath.basename(path) for path in _BELOW_VARIABLE.findall(text)}
+        self._endings = tuple(name_of(script + MISSING).removeprefix(NAME_PREFIX) for script in scripts)
+
+    def may_be_computed(self, name: str) -> bool:
+        """Return whether a name has the form of one that depends on values which only a lab knows."""
+        return bool(_OPEN_ENDED.fullmatch(name)) or name.endswith(self._endings)
+
+
+def _subjects(stack: Stack, text: str) -> Iterator[str]:
+    yield from (TRACED_SCRIPTS, CERTIFICATE_OR_KEY, SERVER_SETTINGS, *FEATURE_NAMES)
+    for host in stack.hosts:
+        yield from host.files
+    yield from ("".join(groups) for groups in _SETTING.findall(text))
+    yield from (word + MISSING for word in set(_WORD.findall(text)))
