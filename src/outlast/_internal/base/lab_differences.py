@@ -66,8 +66,6 @@ FailurePath = Literal["routing", "failover", "fencing", "rejoin"]
 """Where a cluster can fail: between the clients and a primary, in promoting a standby, in stopping the old primary,
 or in bringing a node back.
 """
-ROUTING_PROGRAMS: Final = ("haproxy", "pgbouncer", "keepalived", "vip-manager", "pgpool")
-"""The programs between the clients and the servers."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

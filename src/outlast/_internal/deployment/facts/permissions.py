@@ -152,7 +152,8 @@ async def observe_permissions(
         dynamic: Patroni's settings in the DCS.
     """
     stated = [code_of(service.text), *map("=".join, service.variables.items()), *service.argv]
-    host.facts.verifies_certificates |= asks_for_verification("\n".join([*stated, *server_settings.values()]))
+    if asks_for_verification("\n".join([*stated, *server_settings.values()])):
+        host.facts.verifies_certificates = True
     commands = list(_configured_commands(service, server_settings, dynamic))
     questions = list(_configured_files(host, service, server_settings))
     await _observe_access(host, service, commands, questions, "run")

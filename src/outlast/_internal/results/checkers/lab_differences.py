@@ -7,7 +7,6 @@ from dataclasses import replace
 from typing import Final
 
 from outlast._internal.base.lab_differences import (
-    ROUTING_PROGRAMS,
     FailurePath,
     ReplacedPart,
     decisive_summary,
@@ -64,7 +63,7 @@ def _failed_paths(finding: Finding) -> tuple[FailurePath, ...]:
         return ("fencing",)
     if symptom in ("node-behind", "restore"):
         return ("rejoin",)
-    if symptom == "outage" and cause and (cause.program in ROUTING_PROGRAMS or cause.step == "routing"):
+    if symptom == "outage" and cause and (cause.program not in ("", "postgres") or cause.step == "routing"):
         return ("routing",)
     if symptom in ("outage", "no-failover", "failover"):
         return ("failover",)

@@ -7,7 +7,7 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from outlast._internal.base.lab_differences import ROUTING_PROGRAMS, FailurePath, LabDifference
+from outlast._internal.base.lab_differences import FailurePath, LabDifference
 from outlast._internal.deployment.commands import code_of
 from outlast._internal.deployment.formats.units import UNIT_DIRECTORIES, enabled_units
 from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
@@ -41,6 +41,8 @@ _SIGNALS_ITSELF: Final = re.compile(
 )
 """Matches the ``kill`` with which a unit stops or reloads its own process. Such a line names no cluster program."""
 _JOB: Final = re.compile(r".*/systemd/.*\.(timer|socket|path|mount)|/etc/cron.*|/var/spool/cron.*")
+ROUTING_PROGRAMS: Final = ("haproxy", "pgbouncer", "keepalived", "vip-manager", "pgpool")
+"""The programs between the clients and the servers."""
 SKIPPED_JOB: Final = "this file starts something"
 _RARE_TIMER: Final = re.compile(
     r"OnCalendar\s*=\s*(?!minutely|(\S+\s+)?\*:(\*|\d+[/,])).*|On\w+Sec\s*=\s*[\d.]+\s*[hdw].*"

@@ -14,13 +14,17 @@ from pathlib import Path, PurePosixPath
 from typing import Final, get_args
 
 from outlast._internal.base.documents import JSON, Documented
-from outlast._internal.base.lab_differences import MISSING, ROUTING_PROGRAMS, FailurePath, LabDifference
+from outlast._internal.base.lab_differences import MISSING, FailurePath, LabDifference
 from outlast._internal.deployment.commands import command_lines
 from outlast._internal.deployment.hosts import Stack, StackHost
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.host_names import HOSTS_FILE
 from outlast._internal.places.as_written.differences.lone_gaps import NO_ANSWER
-from outlast._internal.places.as_written.differences.side_services import SKIPPED_JOB, paths_of_job
+from outlast._internal.places.as_written.differences.side_services import (
+    ROUTING_PROGRAMS,
+    SKIPPED_JOB,
+    paths_of_job,
+)
 from outlast._internal.places.as_written.guest.script_watch import SLOW_S
 from outlast._internal.results.history.scripts import TracedCall
 
