@@ -149,7 +149,14 @@ class LocalLabs:
 
     @property
     def places(self) -> int:
-        """The current concurrency limit: the number of runs in progress plus the number that may start now."""
+        """The current concurrency limit: the number of runs in progress plus the number that may start now.
+
+        It is 1 until a lab has started, so that a cluster which cannot start is not started several times at once.
+        """
+        if not self._has_started:
+            self._has_started = any(_phase(folder) is not LabPhase.STARTING for folder in self._runs)
+        if not self._has_started:
+            return 1
         if self.jobs:
             return self.jobs
         phases, idle = list(map(_phase, self._runs)), self._cores - self._load.busy_cores()
@@ -259,7 +266,7 @@ class LocalLabs:
             end = await process.run(words, copy)
         finally:
             del self._runs[process.folder]
-        # Until a run has produced a report, the cluster may simply be unable to start. Do not blame overload yet.
+        # Until a lab has started, the cluster may simply be unable to start. Do not blame overload yet.
         if "error" not in end.document:
             self._has_started = True
         if words[0] == "drill" and end.disturbed and self._has_started:

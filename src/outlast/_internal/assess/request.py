@@ -27,7 +27,7 @@ class StartForecast:
     """What is known about a lab before it starts.
 
     Attributes:
-        differences: How this machine's programs differ from those of the user's hosts.
+        differences: How this machine's programs differ from the user's, and what a trial start has shown to differ.
         error: Why the cluster starts only with the review's corrections, or "".
         versions: The version of each program that a lab will run, as far as it is known.
     """

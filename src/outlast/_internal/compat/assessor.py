@@ -26,7 +26,7 @@ async def with_programs(request: AssessmentRequest, progress: Callable[[str], No
     """Provide the cluster's programs, and return the request with a start time that excludes any download."""
     before_ns = now_ns()
     check_spec(spec := spec_to_run(request.spec))
-    start = await forecast_start(spec, progress, dry_run=False)
+    start = await forecast_start(spec, progress, starts_fully=False)
     return replace(request, start=start, started_ns=request.started_ns + now_ns() - before_ns)
 
 

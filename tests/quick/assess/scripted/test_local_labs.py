@@ -3,10 +3,12 @@
 import asyncio
 import os
 from contextlib import closing
+from types import SimpleNamespace
 
 import pytest
 
-from outlast._internal.assess.local_labs import LabPhase, phase_of, room_for
+from outlast._internal.assess import local_labs
+from outlast._internal.assess.local_labs import LabPhase, LocalLabs, phase_of, room_for
 from outlast._internal.base.errors import UnavailableError
 from outlast._internal.experiments.campaigns import capacity
 from outlast._internal.experiments.campaigns.forked_runs import ForkServer
@@ -70,6 +72,25 @@ def test_more_than_three_labs_share_a_core_only_while_they_are_small(waiting, st
 def test_the_phase_follows_the_fault(fault, healed_s, now_s, phase):
     faults = (LiveFault(fault, ("db1",), 2, healed_s, True),)
     assert phase_of(Live("run", "lab", "drill", "patroni", "load", 0, now_s, faults=faults)) is phase
+
+
+async def test_other_labs_wait_until_one_has_started(tmp_path, monkeypatch):
+    live, places = None, []
+
+    async def run(words, _copy):
+        nonlocal live
+        places.append(labs.places)
+        if words[1] == "sound":
+            live = Live("run", "lab", "drill", "patroni", "load", 0, 1)
+            places.append(labs.places)
+        return SimpleNamespace(document={"error": {}}, disturbed=False)
+
+    monkeypatch.setattr(local_labs, "_live", lambda _folder: live)
+    server = SimpleNamespace(fork=lambda folder: SimpleNamespace(folder=folder, run=run))
+    labs = LocalLabs(server, 4, tmp_path)
+    await labs.run(["drill", "broken"])
+    await labs.run(["drill", "sound"])
+    assert [*places, labs.places] == [1, 1, 4, 4]
 
 
 @pytest.mark.parametrize(

@@ -19,6 +19,7 @@ from outlast._internal.assess.place import (
     AssessedPlace,
 )
 from outlast._internal.assess.plan import RunnablePlan, list_feature_duties, plan_of, spec_to_run
+from outlast._internal.assess.planning.accepted_differences import check_accepted_differences
 from outlast._internal.assess.planning.arguments import AssessArguments
 from outlast._internal.assess.planning.files import read_cluster
 from outlast._internal.assess.planning.hints import other_ways
@@ -126,12 +127,15 @@ class Planner:
         spec = spec_to_run(subject.spec)
         check_spec(spec)
         self._check_names(spec, place.failures(spec))
+        check_accepted_differences(self._selection.accepted_differences, spec, is_lab=True)
         self._narrow_to_last_failed(place, spec)
         request = replace(self._request(subject, place), review=review, program=program)
         if arguments.executor == LOCAL:
             before_ns = now_ns()
             # Where no fix is tried, it does not help that the review's corrections would let the cluster start.
-            start = await self._forecast_start(spec, request.review if place.tries_fixes else ())
+            start = await self._forecast_start(
+                spec, request.review if place.tries_fixes else (), is_translation=bool(subject.translated)
+            )
             started_ns += now_ns() - before_ns  # downloads do not count towards the budget
             request = replace(request, start=start)
             executor = local_labs(spec, arguments.jobs)
@@ -144,12 +148,14 @@ class Planner:
         return plan_of(replace(request, started_ns=started_ns))
 
     async def _forecast_start(
-        self, spec: ClusterSpec, review: tuple[ReviewItem, ...] | None
+        self, spec: ClusterSpec, review: tuple[ReviewItem, ...] | None, *, is_translation: bool
     ) -> StartForecast:
         arguments = self._arguments
+        # No lab follows a dry run. A preset has none of the user's files, so its start would show nothing.
+        starts_fully = arguments.dry_run and (spec.traits.runs_user_files or is_translation)
         try:
             return await forecast_start(
-                spec, self._listener.progress, dry_run=arguments.dry_run, review=review
+                spec, self._listener.progress, starts_fully=starts_fully, review=review
             )
         except (ConfigError, UnavailableError) as error:
             # If only the files can be at fault, another kind of lab would hide their mistake.
@@ -188,6 +194,7 @@ class Planner:
         )
         place = await self._opened.enter_async_context(_attached_place(arguments, wanted))
         subject = place.subject
+        check_accepted_differences(self._selection.accepted_differences, subject.spec, is_lab=False)
         self._narrow_to_last_failed(place, spec_to_run(subject.spec))
         plan = plan_of(self._request(subject, place))
         place.adopt_finished_runs(plan.experiments)

@@ -10,8 +10,9 @@ from typing import Final
 from outlast._internal.assess.patch_writer import CORRECTIONS
 from outlast._internal.assess.request import StartForecast
 from outlast._internal.base.config import ClusterSpec
-from outlast._internal.base.errors import ConfigError, UnavailableError
-from outlast._internal.lab.clusters.lifecycle import provide_programs
+from outlast._internal.base.errors import ClusterError, ConfigError, UnavailableError
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.lab.clusters.lifecycle import provide_programs, temporary, unique_name
 from outlast._internal.lab.clusters.lookup import lab_folder
 from outlast._internal.lab.interfaces.builds import build_folders
 from outlast._internal.lab.interfaces.registry import system
@@ -25,20 +26,18 @@ async def forecast_start(
     spec: ClusterSpec,
     progress: Callable[[str], None],
     *,
-    dry_run: bool,
+    starts_fully: bool,
     review: Sequence[ReviewItem] | None = None,
 ) -> StartForecast:
     """Provide a cluster's programs, and let them check it. Pass ``review`` if the files have been reviewed.
 
-    No lab follows a dry run, so it starts the user's own files fully. A cluster that Outlast configures needs no start.
+    With ``starts_fully``, the whole cluster starts in a temporary lab. Otherwise the check takes a few seconds.
 
     Raises:
         ConfigError, UnavailableError: The cluster is sure not to start, even with the review's corrections.
     """
     build_folders(spec)  # raises for a --bin that does not exist
     forecast = StartForecast()
-    starts_fully = dry_run and spec.traits.runs_user_files
-    timeout_s = math.inf if starts_fully else _CHECK_S
     try:
         prepared = await provide_programs(spec, lab_folder("assess"), progress)
         forecast = StartForecast(
@@ -46,16 +45,28 @@ async def forecast_start(
         )
         if starts_fully:
             progress("starting the cluster once, until a client has committed")
-        await system(spec.system).check_startable(spec, timeout_s)
+        observed = await _try_start(spec, starts_fully=starts_fully)
     except ConfigError as error:
-        if not await _starts_once_corrected(spec, review, timeout_s):
+        if not await _starts_once_corrected(spec, review, starts_fully=starts_fully):
             raise
         return replace(forecast, error=error.message)
-    return forecast
+    return replace(forecast, differences=(*forecast.differences, *observed))
+
+
+async def _try_start(spec: ClusterSpec, *, starts_fully: bool) -> Sequence[LabDifference]:
+    """Return the differences that a trial start shows. Raises ConfigError or UnavailableError."""
+    if not starts_fully or spec.traits.runs_user_files:
+        timeout_s = math.inf if starts_fully else _CHECK_S
+        return await system(spec.system).check_startable(spec, timeout_s) or ()
+    try:
+        async with temporary(spec, unique_name("check"), lambda _message: None, keep=False) as started:
+            return started.cluster.spec.differences
+    except ClusterError as error:
+        raise ConfigError(f"the translated cluster cannot start: {error.message}", hint=error.hint) from error
 
 
 async def _starts_once_corrected(
-    spec: ClusterSpec, review: Sequence[ReviewItem] | None, timeout_s: float
+    spec: ClusterSpec, review: Sequence[ReviewItem] | None, *, starts_fully: bool
 ) -> bool:
     kind = system(spec.system)
     if review is None:
@@ -66,7 +77,7 @@ async def _starts_once_corrected(
         corrected = kind.remedied_spec(spec, CORRECTIONS)
         if corrected is None:
             return False
-        await kind.check_startable(corrected, timeout_s)
+        await _try_start(corrected, starts_fully=starts_fully)
     except (ConfigError, UnavailableError):
         return False
     return True

@@ -17,6 +17,7 @@ from typing import Generic, Protocol, TypeVar
 from outlast._internal.base.config.cluster import ClusterSpec, NodeSpec, ServiceSpec
 from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import ClusterError, ConfigError, UnavailableError, UnsuitableError
+from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.base.unavailable import MayBeUnavailable
 from outlast._internal.lab.clusters.diagnosis import Diagnosis, Examination, MachineCheck
 from outlast._internal.lab.hosts.base import Lab
@@ -126,13 +127,14 @@ class System(MayBeUnavailable[ClusterSpec], ABC, Generic[ClusterT]):
         """Return whether the cluster's server is installed on this machine. If not, ``prepare`` may download it."""
         return True
 
-    async def check_startable(self, spec: ClusterSpec, timeout_s: float) -> None:
+    async def check_startable(self, spec: ClusterSpec, timeout_s: float) -> Sequence[LabDifference] | None:
         """Raise ConfigError or UnavailableError if the cluster is sure not to start.
 
         The check leaves nothing behind, and ends without an error after about ``timeout_s``. If that is infinite, the
-        check starts the whole cluster. By default, nothing is checked.
+        check starts the whole cluster. It may return the differences from the user's files that its lab showed. By
+        default, nothing is checked.
         """
-        return
+        return None
 
     async def prepare(self, spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
         """Obtain what the cluster needs before its lab is created in ``folder``, and return the spec to deploy."""

@@ -217,7 +217,7 @@ class AsWrittenSystem(System[StackCluster]):
         check_dataset(spec)
         check_data(spec)
 
-    async def check_startable(self, spec: ClusterSpec, timeout_s: float) -> None:
+    async def check_startable(self, spec: ClusterSpec, timeout_s: float) -> tuple[LabDifference, ...]:
         """Rehearse the start in a temporary lab, where the real programs read the user's files."""
         deadline_s, name = time.monotonic() + scaled(timeout_s), lifecycle.unique_name("check")
         spec = replace(spec, ports={}, ports_if_free=(), clocks=False)
@@ -228,6 +228,7 @@ class AsWrittenSystem(System[StackCluster]):
             cluster, stack, postgres = await self._make_hosts(lab, spec)
             rehearsal = FormationRehearsal if "monitor" in cluster.facts else Rehearsal
             await rehearsal(cluster, stack, postgres, _ignore).run_until(deadline_s)
+            return cluster.spec.differences
 
     async def prepare(self, spec: ClusterSpec, folder: Path, progress: Progress) -> ClusterSpec:
         """Fetch the PostgreSQL and Patroni that the user's hosts run, if the user allows that.
