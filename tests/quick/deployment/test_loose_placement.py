@@ -136,6 +136,13 @@ def test_a_later_fragment_overrides_an_earlier_one():
     assert findings() == {("error", "fsync", f"db{number}/patroni.d/20-fast.yml") for number in "123"}
 
 
+def test_the_last_of_many_fragments_is_read():
+    put({"db@/patroni.d/100-all.yml": PATRONI})
+    put({f"db@/patroni.d/{number}-log.yml": "log: {level: INFO}\n" for number in range(101, 160)})
+    put({"db@/patroni.d/999-fast.yml": 'bootstrap: {dcs: {postgresql: {parameters: {fsync: "off"}}}}\n'})
+    assert findings() == {("error", "fsync", f"db{number}/patroni.d/999-fast.yml") for number in "123"}
+
+
 def test_a_fragment_that_does_not_parse_is_named():
     put({"db@/patroni.d/10-all.yml": PATRONI, "db@/patroni.d/20-log.yml": "log: {level: INFO}\n"})
     put({"db2/patroni.d/20-log.yml": "log: {level: INFO\n"})

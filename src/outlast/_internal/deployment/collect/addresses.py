@@ -76,9 +76,16 @@ async def _names(hosts: Sequence[CollectedHost], text: str) -> dict[str, str]:
     labels = {name.partition(".")[0] for name in wanted}
     wanted |= {word for word in re.findall(NAME, text) if word.partition(".")[0] in labels}
     wanted |= {first or second for first, second in _HOST_NAME.findall(text)}
+    unasked: list[str] = []
     for host in hosts[:2]:  # ask two hosts, because a host may resolve its own name to loopback
-        found = await ask(host.live.access, scripts.RESOLVE, sorted(wanted - names.keys())[:LOOKUPS_MAX])
+        unknown = sorted(wanted - names.keys())
+        unasked = unknown[LOOKUPS_MAX:]
+        found = await ask(host.live.access, scripts.RESOLVE, unknown[:LOOKUPS_MAX])
         names = _listed(found["fact"].get("hosts", "")) | names
+    if unasked:
+        hosts[0].lacking.append(
+            f"the addresses of {unasked[0]} and later names, beyond the limit of {LOOKUPS_MAX}"
+        )
     return names
 
 

@@ -19,7 +19,6 @@ from outlast._internal.deployment.discovery.kinds import PATRONI_FRAGMENT, kind_
 from outlast._internal.deployment.discovery.walk import ListedFile
 from outlast._internal.deployment.formats.patroni import DCS_SECTIONS
 
-_FRAGMENTS_MAX: Final = 50
 _NUMBERED: Final = re.compile(r"\d+[-_]")
 _IDENTITY_KEYS: Final = ("scope", "name")
 _PATRONI_KEYS: Final = frozenset(
@@ -57,7 +56,7 @@ def find_fragmented(listed: Sequence[ListedFile], found: Mapping[str, FoundFile]
 
 def _may_be_fragments(files: Sequence[ListedFile], found: Mapping[str, FoundFile]) -> bool:
     """Return whether a directory's files may be parts of one Patroni configuration, without reading more files."""
-    if not 1 < len(files) <= _FRAGMENTS_MAX:
+    if len(files) < 2:
         return False
     kinds = {found[file.path].kind for file in files if file.path in found}
     if not kinds <= {"patroni", "patronictl", ""}:
