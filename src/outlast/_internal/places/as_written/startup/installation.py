@@ -43,9 +43,11 @@ from outlast._internal.places.as_written.startup.blame import blame_start
 from outlast._internal.places.as_written.startup.comparison import FileWatch, setting_differences
 from outlast._internal.places.as_written.startup.file_checks import objection
 from outlast._internal.places.as_written.startup.initdb_copy import sharing_initdb
+from outlast._internal.places.as_written.startup.login_refusals import LoginRefusals, is_refusal
 from outlast._internal.places.as_written.startup.named_objects import add_named_databases
 from outlast._internal.places.as_written.startup.observed_roles import add_observed_roles
 from outlast._internal.places.as_written.startup.pgpool_start import PgpoolStart
+from outlast._internal.places.as_written.startup.rejected_handshake import rejected_handshake
 from outlast._internal.places.as_written.startup.start_logs import StartLogs, file_of
 from outlast._internal.postgres.builds.install import PostgresInstall
 from outlast._internal.postgres.servers.scram import verifier
@@ -73,6 +75,7 @@ AND coalesce(current_setting('scram_iterations', true), '4096') = '4096'
 """
 _BOOTSTRAPPED: Final = re.compile(r"initialized a new cluster|the leader with the lock")
 _ASK_DCS_EVERY_S: Final = 5.0
+_CLOSED_BY_PROXY: Final = "closed the connection unexpectedly"
 _NO_SYNC: Final = "no standby is synchronous"
 REFUSED: Final = re.compile(
     r"FATAL: +(no pg_hba.conf entry|pg_hba.conf rejects|password authentication failed)"
@@ -82,15 +85,6 @@ OTHER_LOGIN: Final = (
     "with --set user=NAME and --set database=NAME. To connect from another address, add the line "
     "'ADDRESS client' to a file named hosts"
 )
-_LOGIN_REFUSED: Final = re.compile(
-    r"pg_hba\.conf|authentication failed|wrong password type|no such (user|database)|bouncer config error"
-)
-"""Matches the errors with which PostgreSQL and PgBouncer refuse a client because of their configuration."""
-_LOGIN_REFUSED_S: Final = 25.0
-"""How long the entry point may refuse the login before Outlast gives up.
-
-A proxy that has just started may send the client to the wrong server until its health checks have run.
-"""
 
 
 class Installation:
@@ -503,17 +497,20 @@ class Installation:
         """Wait until the entry point takes writes. Give up early if it keeps refusing the login."""
         entry, user = self._cluster.facts["entry"], self._cluster.spec.user
         poolers = running(self._stack, "pgbouncer")
-        refused_since_s = math.inf
+        primary = self._nodes[0]
+        healthy_since_s = time.monotonic()
+        earlier_lines = self._logs.refusal_lines(primary)
+        has_scripts = any(not service.program for own in self._services.values() for service in own)
+        refusals = LoginRefusals(may_be_repaired=has_scripts)
 
         async def unmet() -> str:
-            nonlocal refused_since_s
             error = self._logs.with_pooler_cause(await self._no_entry(), poolers)
-            # Other errors do not restart the clock: between its attempts to log in, PgBouncer lets clients time out.
-            if not _LOGIN_REFUSED.search(error):
+            if _CLOSED_BY_PROXY in error and not has_scripts:
+                self._require_handshake(time.monotonic() - healthy_since_s)
+            if not is_refusal(error):
                 return error
-            refused_since_s = min(refused_since_s, time.monotonic())
-            is_final = self._logs.is_refusal_final(poolers)
-            if is_final or time.monotonic() - refused_since_s > _LOGIN_REFUSED_S:
+            refusals.add(error, self._logs.refusal_lines(primary) - earlier_lines, time.monotonic())
+            if refusals.are_lasting or self._logs.is_refusal_final(poolers):
                 raise RejectedFilesError(
                     f"{user} cannot log in through {entry}: {error}{self._logs.refusals(self._stack.hosts)}",
                     hint=OTHER_LOGIN,
@@ -521,6 +518,15 @@ class Installation:
             return error
 
         await self._wait(unmet, f"a write through {entry}", self._stack.hosts)
+
+    def _require_handshake(self, waited_s: float) -> None:
+        """Raise RejectedFilesError if HAProxy's checks of the primary keep failing in the TLS handshake."""
+        primary = self._nodes[0]
+        if line := rejected_handshake(self._stack, primary, self._logs.text, waited_s):
+            raise RejectedFilesError(
+                f"HAProxy sends no client to the primary, {primary.name}:{self._logs.quoted(line)}",
+                hint="check the dates and the issuer of the certificate that HAProxy's health check verifies",
+            )
 
     async def _no_entry(self) -> str:
         """Try writes through the entry point, and return the error, or "" if they succeed.

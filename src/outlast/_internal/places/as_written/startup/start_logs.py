@@ -107,6 +107,11 @@ class StartLogs:
         logs = "\n".join(self.text(pooler.host, unit_log(pooler.unit)) for pooler in poolers)
         return "; ".join([error, *map(self._redacted, _SERVER_REFUSAL.findall(logs)[-1:])])
 
+    def refusal_lines(self, host: StackHost) -> set[str]:
+        """Return the lines in which a host's programs logged why they refuse a login."""
+        names = self._cluster.log_files(host.name)
+        return {line for name in names for line in _REFUSAL_LINE.findall(self.text(host, name))}
+
     def is_refusal_final(self, poolers: Sequence[HostService]) -> bool:
         """Return whether every PgBouncer has lost users of its password file, so that no other would admit a login."""
         logs = (self.text(pooler.host, unit_log(pooler.unit)) for pooler in poolers)
