@@ -6,11 +6,12 @@ from dataclasses import replace
 
 import pytest
 from checkout import CHECKOUT
-from many_entries import spec_of
+from many_entries import edit, spec_of
 from program import outlast_in_process
 
 from outlast._internal.assess.coverage import _without_guessed_proofs
 from outlast._internal.assess.plan import plan_of as runnable_plan
+from outlast._internal.assess.planning.accepted_differences import check_accepted_differences
 from outlast._internal.assess.request import AssessmentRequest
 from outlast._internal.assess.selection import FailureSelection
 from outlast._internal.assess.verdict import obstacles_to_pass
@@ -79,3 +80,45 @@ def test_a_duty_that_a_guess_decides_is_untested_until_that_is_accepted(tmp_path
     duties = [HostDuty("db2", "archives", "proved"), HostDuty("db3", "archives", "failed")]
     assert [duty.state for duty in _without_guessed_proofs(duties, plan)] == [state, "failed"]
     assert bool(obstacles_to_pass(plan)) == (state == "untested")
+
+
+@pytest.fixture(scope="module")
+def with_hooks(tmp_path_factory):
+    prod = shutil.copytree(
+        CHECKOUT / "examples/patroni-keepalived", tmp_path_factory.mktemp("hooks") / "prod"
+    )
+    edit(prod, "db?/etc/patroni/role-change.sh", "set -e", 'vendor-tool\n"$TOOLS"/move.sh\nset -e')
+    edit(prod, "db?/**/patroni.yml", "  callbacks:", "  pre_promote: /etc/fence.sh\n  callbacks:")
+    return prod
+
+
+@pytest.mark.parametrize(
+    ("name", "hint"),
+    [
+        ("lab-etc-fense-sh-is-missing", "did you mean 'lab-etc-fence-sh-is-missing'?"),
+        ("lab-vendor-tol-is-missing", "did you mean 'lab-vendor-tool-is-missing'?"),
+        ("lab-simulated-operater", "did you mean 'lab-simulated-operator'?"),
+        ("lab-qqqqqqqqqq", "--dry-run prints the names in brackets"),
+    ],
+)
+def test_a_name_that_no_difference_can_have_is_refused_with_the_nearest(with_hooks, name, hint):
+    done = outlast_in_process("assess", str(with_hooks), "--accept", name, "--json")
+    assert done.code == 64 and f"has no difference named '{name}'" in done.out and hint in done.out
+
+
+@pytest.mark.parametrize(
+    "yours",
+    [
+        "/etc/fence.sh is missing",
+        "vendor-tool is missing",
+        "/opt/tools/move.sh is missing",
+        "a script ran systemctl: option --wait not recognized",
+        "/etc/haproxy/haproxy.cfg",
+        "loop_wait",
+        "Patroni 3.0.2",
+        "your shell scripts",
+    ],
+)
+def test_a_name_that_only_a_run_reveals_is_accepted(with_hooks, yours):
+    name = LabDifference(file="db1", yours=yours, lab="").name
+    assert check_accepted_differences([name], spec_of(with_hooks), is_lab=True) is None
