@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import re
 from pathlib import Path
 from typing import Final
 
@@ -18,6 +19,7 @@ FOR_RENDERED_FILES: Final = (
     "The patch is for the files that Ansible rendered, so do not apply it to your project."
 )
 _BYTES_MAX: Final = 16 << 20
+_TASK: Final = re.compile(r"(.+):(\d+)")
 
 
 def is_rendered(file: str) -> bool:
@@ -34,6 +36,39 @@ def template_of(file: str) -> str:
                 templates = json.loads(read_bounded(directory / TEMPLATES_FILE, _BYTES_MAX))
                 return str(templates.get(str(path.relative_to(directory)), ""))
     return ""
+
+
+def place_in_project(file: str, line: int | None) -> tuple[str, int | None]:
+    """Return the template or the task behind a line of a rendered file. Any other place is returned as it is."""
+    template = template_of(file)
+    task = _TASK.fullmatch(template)
+    source = Path(task[1] if task else template)
+    if not source.is_file():
+        return file, line
+    if task:
+        return str(source), int(task[2])
+    try:
+        return template, _line_in_template(source, Path(file), line)
+    except (OSError, ValueError, ConfigError):
+        return template, None
+
+
+def _line_in_template(template: Path, rendered: Path, line: int | None) -> int | None:
+    """Return the only line of a template that starts with the most words of a rendered line, or None."""
+    rendered_lines = read_bounded(rendered, _BYTES_MAX).splitlines()
+    if not line or line > len(rendered_lines):
+        return None
+    words = _words(rendered_lines[line - 1])
+    candidates = [_words(text) for text in read_bounded(template, _BYTES_MAX).splitlines()]
+    for count in range(len(words), 0, -1):
+        matches = [number for number, own in enumerate(candidates, 1) if own[:count] == words[:count]]
+        if matches:
+            return matches[0] if len(matches) == 1 else None
+    return None
+
+
+def _words(line: bytes) -> list[bytes]:
+    return line.replace(b"=", b" ").split()
 
 
 def naming_template(text: str, file: str) -> str:

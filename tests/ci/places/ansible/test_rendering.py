@@ -1,5 +1,7 @@
 """A playbook becomes a directory of hosts, and nothing that could not be computed goes unnoticed."""
 
+import json
+import os
 import textwrap
 from pathlib import Path
 
@@ -108,6 +110,43 @@ def test_each_edit_that_could_not_be_computed_is_a_decisive_difference_at_its_ta
     assert found.keys() == expected.keys()
 
 
+BOUNCER = "/etc/pgbouncer/pgbouncer.ini"
+RULES = "/etc/postgresql/15/main/pg_hba.conf"
+COLLECTION_EDITS = f"""\
+- copy: {{content: "[pgbouncer]\\npool_mode = session\\n", dest: {BOUNCER}}}
+- copy: {{content: "local all postgres peer\\n", dest: {RULES}}}
+- community.general.ini_file: {{path: {BOUNCER}, section: pgbouncer, option: pool_mode, value: transaction}}
+- community.postgresql.postgresql_pg_hba: {{dest: {RULES}, contype: host, source: 192.0.2.0/24, method: md5}}
+- {{service: {{name: "{{{{ item }}}}", enabled: true}}, loop: [pgbouncer, postgresql]}}
+"""
+
+
+def test_an_edit_whose_collection_is_not_installed_is_a_decisive_difference(monkeypatch):
+    monkeypatch.setenv("ANSIBLE_COLLECTIONS_PATH", "absent")
+    write_project(COLLECTION_EDITS, {"ansible.cfg": "[defaults]\ncollections_scan_sys_path = false\n"})
+    subjects = [difference.partition(" (")[0] for difference in decisive(rendered())]
+    assert subjects == [f"Ansible cannot compute {BOUNCER}", f"Ansible cannot compute {RULES}"]
+
+
+@pytest.mark.skipif(
+    "ANSIBLE_COLLECTIONS_PATH" not in os.environ,
+    reason="needs community.general and community.postgresql in ANSIBLE_COLLECTIONS_PATH",
+)
+def test_ini_file_and_postgresql_pg_hba_edit_the_file_and_a_refused_edit_is_decisive():
+    refused = f"- postgresql_pg_hba: {{dest: {RULES}, contype: host, source: 192.0.2.0/24, method: absent}}\n"
+    write_project(COLLECTION_EDITS + refused)
+    playbook = rendered()
+    (host,) = playbook.stack.hosts
+    assert host.text(BOUNCER).split() == ["[pgbouncer]", "pool_mode", "=", "transaction"]
+    assert [line.split() for line in host.text(RULES).splitlines() if line] == [
+        ["local", "all", "postgres", "peer"],
+        ["host", "all", "all", "192.0.2.0/24", "md5"],
+    ]
+    assert [(own.line, own.lab) for own in playbook.stack.differences if own.decisive] == [
+        (6, "the lab leaves the task out")
+    ]
+
+
 def test_missing_values_are_asked_for_together_and_the_answers_are_used():
     tasks = "- {command: hostname -i, register: out}\n- set_fact: {own_ip: '{{ out.stdout }}'}\n" + DEPLOY
     template = TEMPLATE + "tags: {ip: '{{ own_ip }}'}\n{% if is_strict %}\nlog: {}\n{% endif %}\n"
@@ -153,15 +192,29 @@ def test_a_playbook_that_cannot_be_rendered_is_refused(files, message):
         rendered()
 
 
-def test_a_review_names_the_template_and_prints_no_secret():
+def test_a_review_and_its_sarif_name_the_template_and_print_no_secret():
     write_project(hosts=2)
     Path("ci").mkdir()
     Path("ci/outlast.yaml").write_text(
         "sources: ../site.yml\ninventory: ../inventory\nextra_vars: {ttl: 130}\n"
     )
-    done = outlast("assess", "ci/outlast.yaml", "-e", "vault_superuser_password=hunter2x", "--review-only")
+    done = outlast(
+        "assess",
+        "ci/outlast.yaml",
+        "-e",
+        "vault_superuser_password=hunter2x",
+        "--review-only",
+        "--sarif",
+        "log",
+    )
     assert f"ttl is 130. The file is rendered from {TEMPLATE_FILE}." in " ".join(done.out.split())
     assert "hunter2x" not in done.out + done.err
+    results = json.loads(Path("log").read_text())["runs"][0]["results"]
+    result = next(result for result in results if result["ruleId"] == "patroni-long-ttl")
+    assert result["locations"][0]["physicalLocation"] == {
+        "artifactLocation": {"uri": TEMPLATE_FILE},
+        "region": {"startLine": 7},
+    }
 
 
 def test_a_fix_says_that_its_patch_is_for_the_rendered_file():

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import secrets
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import closing
 from pathlib import Path
 from typing import Final, Literal, overload
@@ -43,6 +43,8 @@ def assess(
     only: str | Sequence[str] | None = None,
     accept: str | Sequence[str] | None = None,
     cluster: str | None = None,
+    inventory: str | Path | Sequence[str | Path] = (),
+    extra_vars: str | Sequence[str] | Mapping[str, object] = (),
     dry_run: Literal[True],
     **settings: object,
 ) -> AssessmentPlan: ...
@@ -60,6 +62,8 @@ def assess(
     only: str | Sequence[str] | None = None,
     accept: str | Sequence[str] | None = None,
     cluster: str | None = None,
+    inventory: str | Path | Sequence[str | Path] = (),
+    extra_vars: str | Sequence[str] | Mapping[str, object] = (),
     dry_run: Literal[False] = False,
     **settings: object,
 ) -> Assessment: ...
@@ -76,6 +80,8 @@ def assess(
     only: str | Sequence[str] | None = None,
     accept: str | Sequence[str] | None = None,
     cluster: str | None = None,
+    inventory: str | Path | Sequence[str | Path] = (),
+    extra_vars: str | Sequence[str] | Mapping[str, object] = (),
     dry_run: bool = False,
     **settings: object,
 ) -> Assessment | AssessmentPlan:
@@ -85,7 +91,7 @@ def assess(
     the level INFO to the logger ``outlast.assess``.
 
     Args:
-        sources: Your configuration files, a cluster file, a preset, or an attached cluster.
+        sources: Your configuration files, a cluster file, a preset, an attached cluster, or an Ansible playbook.
         rto: The longest outage that you accept, such as ``"30s"``. The default is derived from the cluster's
             timeouts.
         rpo: The data loss that you accept: a number of writes, or a time such as ``"5s"``. By default, no loss.
@@ -99,6 +105,9 @@ def assess(
         accept: The names of failures that do not fail the assessment. ``"NAME:downtime"`` accepts only that
             failure's downtime, and no data loss or split brain.
         cluster: The cluster to assess, if the files describe several.
+        inventory: The inventories of a playbook, as for ``ansible-playbook -i``.
+        extra_vars: The extra variables of a playbook: a mapping, or what ``ansible-playbook -e`` takes, such as
+            ``"ttl=30"`` or ``"@prod.yml"``.
         dry_run: Run nothing, and return a plan that lists what would be tested (``failures``) and what would not
             (``not_tested``). A plan that cannot run raises the error that its run would.
         settings: Cluster settings to override, such as ``nodes=3`` or ``sync="on"``.
@@ -120,6 +129,8 @@ def assess(
         only=failure_names(only, "only"),
         accept=failure_names(accept, "accept"),
         cluster=cluster,
+        inventory=_texts(inventory),
+        extra_vars=_extra_vars(extra_vars),
         dry_run=dry_run,
         sets=tuple(f"{key}={json.dumps(value, default=str)}" for key, value in settings.items()),
     )
@@ -131,6 +142,18 @@ async def _assess(arguments: AssessArguments) -> Assessment | AssessmentPlan:
     listener = AssessmentListener()
     async with Planner(arguments, listener).planned() as plan:
         return outline_of(plan) if arguments.dry_run else await PlanRunner(plan, listener.progress).run()
+
+
+def _texts(stated: str | Path | Sequence[str | Path]) -> tuple[str, ...]:
+    if isinstance(stated, str | Path):
+        return (str(stated),)
+    return tuple(map(str, stated))
+
+
+def _extra_vars(stated: str | Sequence[str] | Mapping[str, object]) -> tuple[str, ...]:
+    if stated and isinstance(stated, Mapping):
+        return (json.dumps(dict(stated), default=str),)
+    return _texts(stated if isinstance(stated, str) else list(stated))
 
 
 def _seed(stated: int | None) -> int:

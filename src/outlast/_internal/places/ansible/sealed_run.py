@@ -103,7 +103,7 @@ def run_playbook(
                 raise ConfigError(
                     f"Ansible did not render it within {timeout_s:g} s",
                     file=playbook.file,
-                    hint=f"pass an inventory with only the cluster's hosts; {COLLECT_HINT}",
+                    hint=_hint_for_speed(supplied),
                 ) from None
             run = _read_run(json.loads(output), supplied | project.encrypted)
             wanted = {event.text for event in run.of_kind("wanted")} & project.secrets.keys()
@@ -115,6 +115,18 @@ def run_playbook(
         file=playbook.file,
         hint=f"pass any value for each, as in -e {min(wanted)}=example",
     )
+
+
+def _hint_for_speed(supplied: set[str]) -> str:
+    """Return how to render in less time, given the secrets for which Ansible had to start again."""
+    lines = [
+        "every task takes time on every host, so pass an inventory with only the cluster's hosts",
+        "skip the tasks that do not configure the cluster, such as monitoring, with ANSIBLE_SKIP_TAGS=TAG,…",
+    ]
+    if supplied:
+        options = " ".join(f"-e {name}=example" for name in sorted(supplied))
+        lines.insert(0, f"Ansible had to start again for missing secrets; to save that time, add {options}")
+    return "\n".join([*lines, COLLECT_HINT])
 
 
 def _prepare(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
@@ -14,22 +14,31 @@ from outlast._internal.results.history.assessment import AssessedFinding, Findin
 from outlast._internal.results.history.diagnosis import SuspectLine
 from outlast._internal.results.history.review import FileReviews, ReviewItem
 
+Locator = Callable[[str, int | None], tuple[str, int | None]]
+
 
 def sarif_of(
-    review: FileReviews, titles: Mapping[str, str], findings: Sequence[AssessedFinding] = ()
+    review: FileReviews, titles: Mapping[str, str], locate: Locator, findings: Sequence[AssessedFinding] = ()
 ) -> dict[str, Any]:
     """Return a SARIF log with a result for each item of the review, and for each suspect line of a finding.
 
     Args:
         titles: The title of each rule and of each kind of finding, by name.
+        locate: Returns the file and the line that the user would edit to change a line.
     """
     results = [
-        *map(_result, review.items),
-        *(_result(item) | {"suppressions": [{"kind": "external"}]} for item in review.ignored_by_option),
-        *(_result(item) | {"suppressions": [{"kind": "inSource"}]} for item in review.ignored_by_comment),
+        *(_result(item, locate) for item in review.items),
+        *(
+            _result(item, locate) | {"suppressions": [{"kind": "external"}]}
+            for item in review.ignored_by_option
+        ),
+        *(
+            _result(item, locate) | {"suppressions": [{"kind": "inSource"}]}
+            for item in review.ignored_by_comment
+        ),
     ]
     for finding in findings:
-        results += [_suspect_result(finding, suspect) for suspect in finding.suspects]
+        results += [_suspect_result(finding, suspect, locate) for suspect in finding.suspects]
     rules = [_rule(name, titles) for name in sorted({result["ruleId"] for result in results})]
     driver = {"name": "Outlast", "version": __version__, "rules": rules}
     return {
@@ -47,17 +56,17 @@ def _rule(name: str, titles: Mapping[str, str]) -> dict[str, Any]:
     return {"id": name, "shortDescription": {"text": titles.get(name, name)}, "help": {"text": advice}}
 
 
-def _result(item: ReviewItem) -> dict[str, Any]:
+def _result(item: ReviewItem, locate: Locator) -> dict[str, Any]:
     return {
         "ruleId": item.rule,
         "level": item.severity,
         "message": _message(item.summary, item.consequence, item.correction, item.cost),
-        "locations": [_location(item.file, item.line)],
+        "locations": [_location(*locate(item.file, item.line))],
         "properties": {"cluster": item.cluster},
     }
 
 
-def _suspect_result(finding: AssessedFinding, suspect: SuspectLine) -> dict[str, Any]:
+def _suspect_result(finding: AssessedFinding, suspect: SuspectLine, locate: Locator) -> dict[str, Any]:
     """Return an error for a line that is proved to be the cause, and a warning for any other suspect."""
     if suspect.is_proved:
         level = "error"
@@ -69,7 +78,7 @@ def _suspect_result(finding: AssessedFinding, suspect: SuspectLine) -> dict[str,
         "ruleId": finding.kind.value,
         "level": level,
         "message": _message(finding.failure, finding.summary, proof, suspect.reason or finding.cause),
-        "locations": [_location(suspect.file, suspect.line)],
+        "locations": [_location(*locate(suspect.file, suspect.line))],
         "properties": {"reproduce": finding.replay},
     }
 

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.templates import place_in_project
 from outlast._internal.frontends.cli.assess.options import STANDARD_STREAM
 from outlast._internal.frontends.cli.output import print_json
 from outlast._internal.frontends.cli.report_files import reports_directory, write_ci_report
@@ -36,7 +37,7 @@ def write_review_sarif(review: FileReviews, file: str | None) -> None:
         file: The value of ``--sarif``, where "-" is standard output.
     """
     if file or reports_directory():
-        _write(sarif_of(review, _rule_titles()), file)
+        _write(sarif_of(review, _rule_titles(), place_in_project), file)
 
 
 def write_assessment_sarif(assessment: Assessment, review: FileReviews | None, file: str | None) -> None:
@@ -55,7 +56,7 @@ def write_assessment_sarif(assessment: Assessment, review: FileReviews | None, f
         in_files = [item for item in assessment.review if Path(item.file).is_file()]
         review = FileReviews(clusters=(), items=tuple(in_files))
     titles = _rule_titles() | {kind.value: title for kind, title in FINDING_TITLES.items()}
-    _write(sarif_of(review, titles, list(filter(fails, assessment.findings))), file)
+    _write(sarif_of(review, titles, place_in_project, list(filter(fails, assessment.findings))), file)
 
 
 def _rule_titles() -> dict[str, str]:

@@ -5,15 +5,17 @@ from __future__ import annotations
 import base64
 import json
 import re
+from collections.abc import Mapping
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, Final
 
 from ansible.errors import AnsibleError
+from ansible.playbook.task import Task
 from ansible.plugins.action import ActionBase
 
 from .facts import facts_of
-from .files import Arguments, HostFiles, full_path, is_set, path_in
+from .files import PATH_ARGUMENTS, Arguments, HostFiles, full_path, is_set, path_in
 from .journal import CONTROLLER, UNKNOWN, VAULT, PlaybookEvent, record, request
 from .tasks import FACTS, registered_names, stated_task
 from .unknowns import Certainty, conditions_of, expressions_in, find_unknown, mark
@@ -38,7 +40,7 @@ def undefined_in(error: object) -> str:
     return found[1] if found else ""
 
 
-def target_of(task: Any, delegate: str, variables: Any) -> str:
+def target_of(task: Task, delegate: str, variables: Mapping[str, Any]) -> str:
     """Return the inventory's name for the host on which a task acts."""
     if delegate in (CONTROLLER, "127.0.0.1") or task.connection == "local":
         return CONTROLLER
@@ -188,7 +190,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             [text, *(file.read_text() for file in included if file.is_file())]
         )
 
-        def copy_action(_name: str, task: Any, **_others: object) -> SimpleNamespace:
+        def copy_action(_name: str, task: Task, **_others: object) -> SimpleNamespace:
             self._files.put(arguments, source.name, Path(task.args["src"]).read_bytes(), str(source))
             return SimpleNamespace(run=lambda **_variables: {})
 
@@ -273,7 +275,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
 
 def path_in_stated(arguments: Arguments) -> object:
     """Return the file that a task names, as the object from which Ansible can tell that it may be templated."""
-    return next((arguments[key] for key in ("path", "dest", "destfile", "name") if key in arguments), "")
+    return next((arguments[key] for key in PATH_ARGUMENTS if key in arguments), "")
 
 
 def command_in(arguments: Arguments) -> str:

@@ -10,12 +10,15 @@ from pathlib import Path
 from typing import Any, Final
 
 from ansible.errors import AnsibleError
+from ansible.inventory.host import Host
+from ansible.playbook.play import Play
+from ansible.playbook.task import Task
 from ansible.plugins.callback import CallbackBase
 from ansible.template import Templar
 
 from .actions import COMMANDS, SERVICES, WRITERS, command_in, path_in_stated, target_of, undefined_in
 from .files import full_path
-from .journal import PlaybookEvent, record
+from .journal import EventKind, PlaybookEvent, record
 from .tasks import CHANGE_VARIABLES, INCLUDES, registered_names, stated_task
 from .unknowns import STATED_NAMES, conditions_of, expressions_in, find_unknown, mark, want_secret
 
@@ -46,12 +49,12 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
     CALLBACK_NAME = "outlast"
 
     @_recording_errors
-    def v2_playbook_on_play_start(self, play: Any) -> None:
+    def v2_playbook_on_play_start(self, play: Play) -> None:
         self._play = play
         STATED_NAMES.update(play.get_variable_manager().extra_vars)
 
     @_recording_errors
-    def v2_playbook_on_task_start(self, task: Any, is_conditional: bool) -> None:
+    def v2_playbook_on_task_start(self, task: Task, is_conditional: bool) -> None:
         ends_early = stated_task(task).module == "meta" and str(task.args.get("_raw_params")).startswith(
             "end_"
         )
@@ -59,7 +62,7 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
             record(PlaybookEvent("guessed", task=task.get_path(), text=unknown))
 
     @_recording_errors
-    def v2_runner_on_start(self, host: Any, task: Any) -> None:
+    def v2_runner_on_start(self, host: Host, task: Task) -> None:
         """Seed the random values of the task that is about to fork, so that the same input gives the same files."""
         random._urandom = random.Random(f"{host.name} {task.get_path()}").randbytes  # type: ignore[attr-defined]
         stated = stated_task(task)
@@ -115,10 +118,10 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
     v2_runner_item_on_skipped = v2_runner_on_skipped
     v2_runner_item_on_failed = v2_runner_on_failed
 
-    def _variables(self, host: Any, task: Any) -> dict[str, Any]:
+    def _variables(self, host: Host | None, task: Task) -> dict[str, Any]:
         return dict(self._play.get_variable_manager().get_vars(play=self._play, host=host, task=task))
 
-    def _follow_facts(self, host: Any, task: Any) -> None:
+    def _follow_facts(self, host: Host, task: Task) -> None:
         variables = self._variables(host, task)
         for name, value in task.args.items():
             if name in _PLACES_HOST and stated_task(task).module == "add_host":
@@ -129,7 +132,7 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
             elif find_unknown([*expressions_in(value), *conditions_of(task)], variables, strictly=True):
                 mark(host.name, name, "assumed")
 
-    def _record_lost(self, result: Any, kind: Any, text: str) -> None:
+    def _record_lost(self, result: Any, kind: EventKind, text: str) -> None:
         """Record a task that may run on a real host, although it did not run here."""
         task, outcome = result._task, result._result
         stated, variables = stated_task(task), self._variables(result._host, task)
@@ -158,7 +161,7 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
             record(PlaybookEvent(kind, host, task.get_path(), path, text, (stated.module,)))
 
 
-def _may_matter(include: Any) -> bool:
+def _may_matter(include: Task) -> bool:
     """Return whether the tasks of an include that was skipped could write files or start services."""
     name = include.args.get("_raw_params") or include.args.get("file") or ""
     file = Path(include.get_path()).parent / str(name)

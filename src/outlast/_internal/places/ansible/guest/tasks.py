@@ -47,14 +47,14 @@ class StatedTask:
 _STATED: Final[list[StatedTask]] = []
 
 
-def stated_task(task: Any) -> StatedTask:
+def stated_task(task: Task) -> StatedTask:
     """Return what one of Ansible's tasks was before it was handed over."""
     if task.action.endswith(ACTION):
         return _STATED[int(task.args["number"])]
     return StatedTask(task.action, task.args)
 
 
-def registered_names(task: Any) -> list[str]:
+def registered_names(task: Task) -> list[str]:
     """Return the variables that get a task's result. Newer versions of Ansible allow several."""
     return [task.register] if isinstance(task.register, str) else list(task.register or ())
 

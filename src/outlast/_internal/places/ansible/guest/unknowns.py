@@ -9,7 +9,9 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, Final, Literal
+from typing import Final, Literal
+
+from ansible.playbook.task import Task
 
 from .journal import UNKNOWN, WORK, PlaybookEvent, record, request
 
@@ -80,7 +82,7 @@ def expressions_in(value: object) -> Iterator[str]:
             yield from expressions_in(item)
 
 
-def conditions_of(task: Any) -> Iterator[str]:
+def conditions_of(task: Task) -> Iterator[str]:
     """Yield the expressions that decide whether, where and how often a task runs, with those of its includes."""
     while task is not None:
         yield from map(str, task.when or ())
