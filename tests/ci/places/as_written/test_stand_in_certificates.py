@@ -27,12 +27,14 @@ def chain(issued):
     return b"".join(pem.bytes() for pem in issued.cert_chain_pems)
 
 
-def stand_ins(tmp_path, certificate, ca_file):
+def stand_ins(tmp_path, certificate, ca_file, key=None):
     """Return the hosts of a lab in which db1 has a certificate, and only db2 has a CA file."""
     prod = shutil.copytree(EXAMPLE, tmp_path / "prod")
     edit(prod, "db?/**/patroni.yml", "restapi:", SETTINGS)
     (prod / "db1/etc/api.crt").write_bytes(certificate)
     (prod / "db2/etc/ca.crt").write_bytes(ca_file)
+    if key:
+        (prod / "db1/etc/api.key").write_bytes(key)
     stack = read_stack([str(prod)])
     supply_certificates(stack, Authority(()))
     return stack.hosts
@@ -69,6 +71,22 @@ def test_a_stand_in_is_as_wrong_as_its_original(tmp_path, certificate, result):
 def test_a_ca_file_that_the_files_lack_trusts_every_issuer(tmp_path):
     db1, _, db3 = stand_ins(tmp_path, chain(OTHER_CA.issue_cert("db1")), CA.cert_pem.bytes())
     assert "api.crt: OK" in verified(tmp_path, db1, db3)
+
+
+ISSUED = CHILD_CA.issue_cert("db1")
+
+
+@pytest.mark.parametrize(
+    ("ca", "key_owner", "decisive"),
+    [
+        (CA, ISSUED, []),
+        (CA, CA.issue_cert("db1"), ["a key fits none of its host's certificates"]),
+        (CHILD_CA, ISSUED, ["a CA file lacks its root certificate"]),
+    ],
+)
+def test_a_flaw_that_no_stand_in_keeps_is_decisive(tmp_path, ca, key_owner, decisive):
+    hosts = stand_ins(tmp_path, chain(ISSUED), ca.cert_pem.bytes(), key_owner.private_key_pem.bytes())
+    assert [change.yours for host in hosts for change in host.changes if change.decisive] == decisive
 
 
 def test_an_expired_ca_stays_expired(tmp_path):

@@ -15,7 +15,7 @@ from outlast._internal.places.as_written.production.auth_query import login_diff
 from outlast._internal.places.as_written.production.named_features import NamedFeatures
 from outlast._internal.places.as_written.reading.reader import stack_of
 from outlast._internal.places.as_written.sandbox.script_marks import TRACED_SCRIPTS
-from outlast._internal.places.as_written.sandbox.stand_in_certificates import CERTIFICATE_OR_KEY
+from outlast._internal.places.as_written.sandbox.stand_in_certificates import CERTIFICATE_DIFFERENCES
 from outlast._internal.places.as_written.software.postgres_features import FEATURE_NAMES
 from outlast._internal.places.as_written.startup.comparison import SERVER_SETTINGS
 
@@ -48,7 +48,7 @@ class LateNames:
 
 
 def _subjects(stack: Stack, text: str) -> Iterator[str]:
-    yield from (TRACED_SCRIPTS, CERTIFICATE_OR_KEY, SERVER_SETTINGS, *FEATURE_NAMES)
+    yield from (TRACED_SCRIPTS, *CERTIFICATE_DIFFERENCES, SERVER_SETTINGS, *FEATURE_NAMES)
     for host in stack.hosts:
         yield from host.files
     yield from ("".join(groups) for groups in _SETTING.findall(text))

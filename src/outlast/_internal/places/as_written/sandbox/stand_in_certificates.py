@@ -3,6 +3,7 @@
 The user's files rarely have their private keys, so the lab cannot use their certificates. The stand-in for a
 certificate keeps its subject, its names, its uses and its dates. It is trusted by the stand-ins for exactly those CA
 files that trust the original. A certificate that the files lack gets a valid one, which every CA file trusts.
+A flaw that no stand-in keeps is a decisive difference.
 """
 
 from __future__ import annotations
@@ -19,9 +20,13 @@ from outlast._internal.lab.hosts.certificates import Authority
 from outlast._internal.places.as_written.sandbox.roots import tls_paths
 
 if TYPE_CHECKING:
+    from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
     from cryptography.x509 import Certificate
 
 CERTIFICATE_OR_KEY: Final = "a certificate or key"
+UNMATCHED_KEY: Final = "a key fits none of its host's certificates"
+ROOTLESS_CA_FILE: Final = "a CA file lacks its root certificate"
+CERTIFICATE_DIFFERENCES: Final = (CERTIFICATE_OR_KEY, UNMATCHED_KEY, ROOTLESS_CA_FILE)
 _VALID: Final = "the lab uses a valid one of its own"
 _ALIKE: Final = "the lab uses one of its own, with the same names, dates and trust"
 
@@ -33,6 +38,7 @@ def supply_certificates(stack: Stack, authority: Authority) -> bytes:
     issuers = _Issuers(authority, [content for content in ca_files if _certificates_in(content)])
     # All certificates of a host have one key, because nothing says which key file belongs to which certificate.
     pems = {host.name: _issue_for(host, stack, authority) for host in stack.hosts}
+    differences = {(host.name, path): _describe(host, path, is_ca=is_ca) for host, path, is_ca in paths}
     for host, path, is_ca in sorted(paths, key=lambda entry: entry[2]):  # CA files last, to list every issuer
         original = _content(host, path)
         chain = _certificates_in(original)
@@ -42,12 +48,41 @@ def supply_certificates(stack: Stack, authority: Authority) -> bytes:
             stand_in = (
                 issuers.issuer_of(chain).imitate(chain[0], pems[host.name]) if chain else pems[host.name]
             )
-        lab = _ALIKE if chain else _VALID
-        difference = LabDifference(
-            file=host.origin_of(path), yours=CERTIFICATE_OR_KEY, lab=lab, decisive=False
-        )
-        host.change(path, HostFile(stand_in), difference)
+        host.change(path, HostFile(stand_in), differences[host.name, path])
     return issuers.all_certificates()
+
+
+def _describe(host: StackHost, path: str, *, is_ca: bool) -> LabDifference:
+    """Return how the stand-in for a file will differ from it."""
+    file = host.origin_of(path)
+    chain = _certificates_in(_content(host, path))
+    # OpenSSL refuses a chain that does not end in a root, but Go's programs accept it.
+    if is_ca and chain and not any(certificate.issuer == certificate.subject for certificate in chain):
+        return LabDifference(file=file, yours=ROOTLESS_CA_FILE, lab=_VALID)
+    if not is_ca and _is_unmatched_key(host, path):
+        return LabDifference(file=file, yours=UNMATCHED_KEY, lab=_VALID)
+    return LabDifference(file=file, yours=CERTIFICATE_OR_KEY, lab=_ALIKE if chain else _VALID, decisive=False)
+
+
+def _is_unmatched_key(host: StackHost, path: str) -> bool:
+    """Return whether a file has a private key that fits no certificate, although none of the host's is absent."""
+    key = _public_key_in(_content(host, path))
+    pems = [_content(host, other) for other, is_ca in tls_paths(host).items() if not is_ca]
+    if key is None or not all(pems):
+        return False
+    certified = [chain[0].public_key() for chain in map(_certificates_in, pems) if chain]
+    return bool(certified) and key not in certified
+
+
+def _public_key_in(pem: bytes) -> PublicKeyTypes | None:
+    """Return the public half of a file's private key, or None if it has none that can be read."""
+    from cryptography.exceptions import UnsupportedAlgorithm
+    from cryptography.hazmat.primitives.serialization import load_pem_private_key
+
+    try:
+        return load_pem_private_key(pem, None).public_key()
+    except (ValueError, TypeError, UnsupportedAlgorithm):
+        return None
 
 
 class _Issuers:
