@@ -3,6 +3,7 @@
 import json
 import shutil
 from dataclasses import replace
+from unittest.mock import AsyncMock
 
 import pytest
 from checkout import CHECKOUT
@@ -11,8 +12,9 @@ from program import outlast_in_process
 
 from outlast._internal.assess.coverage import _without_guessed_proofs
 from outlast._internal.assess.plan import plan_of as runnable_plan
+from outlast._internal.assess.planning import planner
 from outlast._internal.assess.planning.accepted_differences import check_accepted_differences
-from outlast._internal.assess.request import AssessmentRequest
+from outlast._internal.assess.request import AssessmentRequest, StartForecast
 from outlast._internal.assess.selection import FailureSelection
 from outlast._internal.assess.verdict import obstacles_to_pass
 from outlast._internal.base.lab_differences import LabDifference
@@ -40,7 +42,8 @@ def test_a_name_survives_other_edits_and_differs_between_files_that_start_someth
     assert len(long.name) < 64 and long.name != replace(long, yours=f"{long.yours}more").name
 
 
-def test_accepting_a_name_leaves_a_later_difference_open(tmp_path):
+def test_accepting_a_name_leaves_a_later_difference_open(tmp_path, monkeypatch):
+    monkeypatch.setattr(planner, "forecast_start", AsyncMock(return_value=StartForecast()))
     file = tmp_path / "patroni.yml"
     file.write_text(PATRONI.replace("  basebackup:", "  pre_promote: /etc/fence.sh\n  basebackup:"))
     files = (file, "--translate", "--accept", "lab-the-files-describe-only-one-node")
