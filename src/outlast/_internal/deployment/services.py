@@ -81,6 +81,8 @@ _CONFIGS: Final = {
     "consul": ("/etc/consul*",),
     "zookeeper": ("*/zoo.cfg",),
 }
+_OF_THE_SYSTEM: Final = re.compile(r"/(tmpfiles|sysusers|sysctl|limits|rsyslog|logrotate|ld\.so\.conf)\.d/")
+"""Matches the directories in which a file configures Linux for the program that it is named after."""
 _ALIASES: Final = {
     **dict.fromkeys(("postgresql", "postmaster", "pg_ctl", "pg_ctlcluster"), "postgres"),
     "pgautofailover": "pg_autoctl",
@@ -148,7 +150,8 @@ class HostService:
 
 def usual_config(host: StackHost, program: str) -> str:
     """Return the path of a program's main file if the host has it in a usual place, or ""."""
-    return next((path for pattern in _CONFIGS.get(program, ()) for path in host.matching(pattern)), "")
+    paths = (path for pattern in _CONFIGS.get(program, ()) for path in host.matching(pattern))
+    return next((path for path in paths if not _OF_THE_SYSTEM.search(path)), "")
 
 
 def supply_packaged_units(hosts: Sequence[StackHost]) -> None:

@@ -10,7 +10,8 @@ from sound_files import write
 
 from outlast._internal.base.lab_differences import described
 from outlast._internal.deployment.formats.units import load_unit
-from outlast._internal.deployment.services import running, services_at_boot, services_of
+from outlast._internal.deployment.hosts import HostFile, StackHost
+from outlast._internal.deployment.services import running, services_at_boot, services_of, usual_config
 from outlast._internal.deployment.stack.facts import delays
 from outlast._internal.places.as_written.guest.conditions import unmet_condition
 from outlast._internal.places.as_written.production.archive import shared_directories, stanza_command
@@ -225,12 +226,19 @@ def test_a_failing_archiver_is_reported_with_its_commands_error(tmp_path):
     [
         ('ERROR invalid value "x" for parameter pool_mode in configuration', True),
         ("[ALERT] config : parsing [/etc/haproxy/haproxy.cfg:3] : unknown keyword 'x'", True),
+        ('LOG:  invalid connection type "Host"\nFATAL:  could not load pg_hba.conf', True),
         ("ERROR: cannot load the configuration\nModuleNotFoundError: No module named 'pysyncobj'", False),
         ("INFO: loaded the configuration\nFATAL: could not bind: Address already in use", False),
     ],
 )
 def test_a_file_is_blamed_only_if_its_program_complains_about_it(log, is_at_fault):
     assert is_file_at_fault(log) is is_at_fault
+
+
+def test_a_file_for_systemd_is_not_the_configuration_that_it_is_named_after():
+    paths = ("/usr/lib/tmpfiles.d/postgresql.conf", "/var/lib/pgsql/14/data/postgresql.conf")
+    host = StackHost("db1", [], files=dict.fromkeys(paths, HostFile(b"")))
+    assert usual_config(host, "postgres") == paths[1]
 
 
 def test_an_auth_query_whose_function_no_file_defines_is_supplied(prod):

@@ -111,12 +111,17 @@ def find(version: int | None, origin: pg.Origin = None) -> pg.PostgresInstall:
         version: The required major version, or None for any.
     """
     version = pg.chosen_major(version, origin)
-    for install in pg.installed(origin):
-        if version in (None, install.major) and install.bin_dir / "repmgrd" in install.programs():
+    installs = [
+        install for install in pg.installed(origin) if install.bin_dir / "repmgrd" in install.programs()
+    ]
+    for install in installs:
+        if version in (None, install.major):
             return install
+    hint = pg.postgres_package_hint("-repmgr", version)
+    if installs:
+        hint = f"add --set version={installs[0].major}, or: {hint}"
     raise UnavailableError(
-        f"repmgr is not installed{f' for PostgreSQL {version}' if version else ''}",
-        hint=pg.postgres_package_hint("-repmgr", version),
+        f"repmgr is not installed{f' for PostgreSQL {version}' if version else ''}", hint=hint
     )
 
 
