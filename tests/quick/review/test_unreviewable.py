@@ -36,6 +36,7 @@ ROLE = {
     "roles/cluster/tasks/main.yml": "- template: {src: node.yml.j2, dest: /etc/patroni.yml}\n",
     "roles/cluster/templates/node.yml.j2": TEMPLATE,
 }
+ROLES = ROLE | {"roles/common/tasks/main.yml": "- apt: {name: chrony}\n"}
 PLAYBOOK = ROLE | {"site.yml": "- hosts: pg_nodes\n  roles: [cluster]\n", "production": INVENTORY}
 COLLECT = "outlast collect pg1.example.org pg2.example.org ssh://ops@198.51.100.9:2200 --sudo --out collected"
 RENDER = "outlast assess site.yml -i ./production"
@@ -87,13 +88,27 @@ ATTACH = "outlast attach {} --name running && outlast assess running"
 CASES = {
     "playbook": (PLAYBOOK, "playbook", RENDER),
     "login as root": (
-        ROLE | {"hosts": "[db]\npg1 ansible_user=root\n"},
+        ROLES | {"hosts": "[db]\npg1 ansible_user=root\n"},
         "ansible",
         "outlast collect root@pg1 --out collected",
     ),
-    "role": (ROLE, "ansible", ANY_HOST),
+    "role": (ROLES, "ansible", ANY_HOST),
+    "single role": (ROLE, "playbook", "outlast assess roles/cluster -i INVENTORY"),
+    "playbook for each part": (
+        {
+            f"plays/{name}.yml": "- hosts: pg_nodes\n"
+            for name in ("haproxy", "patroni", "etcd", "remove_etcd")
+        },
+        "playbook",
+        "outlast assess plays/etcd.yml plays/patroni.yml plays/haproxy.yml -i INVENTORY",
+    ),
+    "playbook without a manager's name": (
+        {"site.yml": "- hosts: db\n  tasks: [{command: pg_basebackup}]\n"},
+        "playbook",
+        "outlast assess site.yml -i INVENTORY",
+    ),
     "own templates beside Autobase's groups": (
-        ROLE | {"hosts": AUTOBASE},
+        ROLES | {"hosts": AUTOBASE},
         "ansible",
         "outlast collect e1 pg1 pg2 --sudo --out collected",
     ),

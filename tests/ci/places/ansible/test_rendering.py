@@ -6,6 +6,7 @@ import textwrap
 from pathlib import Path
 
 import pytest
+import skips
 from playbooks import DEPLOY, ENCRYPTED, PATRONI, TEMPLATE, decisive, rendered, write_project
 from program import outlast
 
@@ -69,7 +70,7 @@ def test_an_ordinary_playbook_renders_the_same_files_each_time_without_a_decisiv
 
 
 LOST = {
-    "shell: sed -i s/30/300/ /etc/patroni/patroni.yml": f"this task may change {PATRONI}",
+    "shell: sed -i s/30/$TTL/ /etc/patroni/patroni.yml": f"this task may change {PATRONI}",
     "shell: {cmd: 'echo x >> patroni.yml', chdir: /etc/patroni}": f"this task may change {PATRONI}",
     "get_url: {url: 'http://example.invalid', dest: /etc/haproxy/haproxy.cfg}": "this task may change /etc/haproxy/",
     "command: patronictl edit-config -s ttl=300 --force": "this task changes the settings",
@@ -128,9 +129,9 @@ def test_an_edit_whose_collection_is_not_installed_is_a_decisive_difference(monk
     assert subjects == [f"Ansible cannot compute {BOUNCER}", f"Ansible cannot compute {RULES}"]
 
 
-@pytest.mark.skipif(
+@skips.cannot_mark(
     "ANSIBLE_COLLECTIONS_PATH" not in os.environ,
-    reason="needs community.general and community.postgresql in ANSIBLE_COLLECTIONS_PATH",
+    "needs community.general and community.postgresql in ANSIBLE_COLLECTIONS_PATH",
 )
 def test_ini_file_and_postgresql_pg_hba_edit_the_file_and_a_refused_edit_is_decisive():
     refused = f"- postgresql_pg_hba: {{dest: {RULES}, contype: host, source: 192.0.2.0/24, method: absent}}\n"
@@ -181,7 +182,7 @@ def test_a_vault_that_may_hold_other_settings_is_decisive():
 @pytest.mark.parametrize(
     ("files", "message"),
     [
-        ({"site.yml": "- {hosts: all, roles: [absent]}\n"}, "role 'absent' was not found"),
+        ({"site.yml": "- {hosts: all, roles: [absent]}\n"}, "write no file on any host"),
         ({TEMPLATE_FILE: "{{ 1 | absent }}"}, f"cannot render {PATRONI} for db1"),
         ({"inventory": "[web]\nwww\n"}, "write no file on any host"),
     ],

@@ -8,7 +8,7 @@ import re
 from collections.abc import Collection, Iterator
 from typing import Final
 
-from outlast._internal.deployment.commands import code_of, invocations
+from outlast._internal.deployment.commands import ProgramCall, code_of, invocations
 from outlast._internal.deployment.discovery.file_names import kind_by_name
 from outlast._internal.deployment.services import PROGRAMS
 from outlast._internal.places.ansible.guest.journal import PlaybookEvent
@@ -43,6 +43,7 @@ _READERS: Final = {
         "chgrp",
         "mkdir",
     ),
+    *("supervisorctl", "service", "sleep", "cd"),
     *("restorecon", "chcon", "semanage", "sysctl", "pg_isready"),
 }
 """The programs that do not change the content of a file that their arguments name."""
@@ -74,6 +75,8 @@ _CONFIGURATION: Final = re.compile(
 _WORD: Final = re.compile(r"[\w./*?@+-]+")
 _REDIRECTED: Final = re.compile(r""">\s*["']?([^\s"';|&>]+)""")
 _SYSTEMCTL: Final = {"enable": "enabled", "disable": "disabled", "mask": "masked", "stop": "stopped"}
+_DAEMONS: Final = ("patroni", "repmgrd", "etcd", "pgpool", "pgbouncer", "haproxy", "keepalived")
+_NOT_A_START: Final = re.compile(r"--?(version|help|validate.*|generate.*|[cvVt])|stop|reload")
 
 
 def may_be_configuration(path: str) -> bool:
@@ -108,22 +111,56 @@ def changed_paths(event: PlaybookEvent, existing: Collection[str]) -> set[str]:
 def _changed_words(script: str) -> Iterator[str]:
     for line in code_of(script).replace("\\\n", " ").splitlines():
         yield from (re.sub(r"^\$\{?\w+\}?/", "", target) for target in _REDIRECTED.findall(line))
-        programs = {posixpath.basename(call.program) for call in invocations(line)}
+        programs = {posixpath.basename(call.program) for call in calls_in(line)}
         if not programs or not programs <= _READERS:
             words = _WORD.findall(re.sub(r"\$\{?\w+\}?/", " ", line))
             yield from (word for word in words if re.search(r"\w", word) and re.search("[./]", word))
 
 
-def service_changes(script: str) -> Iterator[tuple[str, str]]:
-    """Yield each unit that a command passes to ``systemctl``, with its new state as the journal names it."""
-    for line in code_of(script).splitlines():
+def calls_in(script: str) -> Iterator[ProgramCall]:
+    """Yield the programs that a command calls. For ``su -c``, yield those of the inner command."""
+    for line in code_of(script).replace("\\\n", " ").splitlines():
         for call in invocations(line):
-            words = [word.removesuffix(".service") for word in call.arguments if not word.startswith("-")]
-            if posixpath.basename(call.program) != "systemctl" or not words:
-                continue
-            verb, *units = words
-            states = ["started"] if verb in ("start", "restart") else []
-            states += [_SYSTEMCTL[verb]] if verb in _SYSTEMCTL else []
-            if "--now" in call.arguments:
-                states.append("started" if verb == "enable" else "stopped")
-            yield from ((unit, state) for unit in units for state in states)
+            if posixpath.basename(call.program) in ("su", "runuser") and "-c" in call.arguments[:-1]:
+                yield from calls_in(call.arguments[call.arguments.index("-c") + 1])
+            else:
+                yield call
+
+
+def _operands(call: ProgramCall) -> list[str]:
+    return [word.removesuffix(".service") for word in call.arguments if not word.startswith("-")]
+
+
+def service_changes(script: str) -> Iterator[tuple[str, str]]:
+    """Yield each unit that a command starts, stops or enables, with its new state as the journal names it."""
+    for call in calls_in(script):
+        program, words = posixpath.basename(call.program), _operands(call)
+        if call.program.startswith("/etc/init.d/"):
+            words = [*words[:1], program]
+        elif program == "service":
+            words = words[1::-1]
+        elif program != "systemctl":
+            continue
+        verb, *units = words or [""]
+        states = ["started"] if verb in ("start", "restart") else []
+        states += [_SYSTEMCTL[verb]] if verb in _SYSTEMCTL else []
+        if "--now" in call.arguments:
+            states.append("started" if verb == "enable" else "stopped")
+        yield from ((unit, state) for unit in units for state in states)
+
+
+def started_without_systemd(event: PlaybookEvent) -> Iterator[tuple[str, bool]]:
+    """Yield each program that a task starts directly or through supervisord, and whether it is the latter."""
+    if event.kind == "module" and event.names[0] == "supervisorctl" and 'started"' in event.text:
+        yield event.path, True
+    for call in calls_in(event.text) if event.kind == "command" else ():
+        program, words = posixpath.basename(call.program), _operands(call)
+        starts = not {"start", "restart"}.isdisjoint(words)
+        if program == "supervisorctl" and starts:
+            yield from ((name, True) for name in words[1:])
+        elif program in ("pg_ctl", "pg_ctlcluster") and starts:
+            yield "postgres", False
+        elif program == "repmgr" and starts and "daemon" in words:
+            yield "repmgrd", False
+        elif program in _DAEMONS and not any(map(_NOT_A_START.fullmatch, call.arguments)):
+            yield program, False

@@ -25,9 +25,10 @@ from outlast._internal.deployment.services import (
     list_units,
     running,
     start_by_hand,
+    usual_config,
     with_units,
 )
-from outlast._internal.places.ansible.commands import service_changes
+from outlast._internal.places.ansible.commands import service_changes, started_without_systemd
 from outlast._internal.places.ansible.guest.facts import is_address
 from outlast._internal.places.ansible.guest.journal import CONTROLLER, UNKNOWN, PlaybookEvent
 from outlast._internal.places.ansible.guest.packaged import DEBIAN_CLUSTER, packaged_text
@@ -38,6 +39,7 @@ _NAME: Final = re.compile(r"(?!localhost$)[A-Za-z][A-Za-z0-9_.-]*")
 _DEVICE: Final = re.compile(r"""(?m)(?:^\s*interface:?|\bdev)[ \t]+["']?([A-Za-z0-9][A-Za-z0-9_.-]{0,14})""")
 _TEMPORARY: Final = ("/tmp/", "/var/tmp/")
 _TLS_SUFFIXES: Final = (".crt", ".key", ".pem")
+_RED_HAT_CLUSTER: Final = re.compile(r"/var/lib/pgsql/(\d+/)?data/(?=\w+\.conf$)")
 _FOUNDS_CLUSTER: Final = re.compile(r"\b(primary|master) +register\b")
 
 
@@ -91,6 +93,7 @@ class RenderedHosts:
                     at_boot[unit] = True
                     lab = "the lab does, as Debian's package would"
                     self.stack.differ(self.stack.origin, f"no task enables {unit}", lab, decisive=False)
+            self._add_other_starts(name, at_boot, is_running)
             lines = [
                 f"{'enable' if is_on else 'disable'} {unit}.service\n" for unit, is_on in at_boot.items()
             ]
@@ -99,6 +102,30 @@ class RenderedHosts:
             list_units(
                 host, STOPPED, *(unit for unit in at_boot if at_boot[unit] and is_running.get(unit) is False)
             )
+
+    def _add_other_starts(self, name: str, at_boot: dict[str, bool], is_running: dict[str, bool]) -> None:
+        """Add units for the programs that a host runs without systemd, and for a Patroni that no task starts."""
+        host = self.by_inventory_name[name]
+        starts: dict[str, bool] = {}
+        for event in self._run.events:
+            for program, is_supervised in started_without_systemd(event) if event.host == name else ():
+                starts[program_of(program)] = is_supervised
+        taken = {program_of(unit) for unit in (*at_boot, *is_running) if is_running.get(unit, True)}
+        if "patroni" in (*taken, *starts):
+            starts.pop("postgres", None)
+        for program in sorted(starts.keys() - taken):
+            if unit := _unit_for(host, program):
+                is_running[unit] = True
+                at_boot[unit] = starts[program]
+                yours = "a task starts a service without systemd"
+                lab = "the lab starts it with a package's unit, whose options and restarts may differ"
+                self.stack.differ(self.stack.origin, yours, lab)
+        is_mentioned = "patroni" in (*starts, *map(program_of, (*at_boot, *is_running)))
+        units = [path for unit in (*at_boot, *is_running) for path in host.matching(f"*/{unit}.service")]
+        is_mentioned |= any("patroni" in host.text(path) for path in units)
+        if usual_config(host, "patroni") and not is_mentioned:
+            at_boot["patroni"] = True
+            self.stack.differ(self.stack.origin, "no task starts Patroni", "the lab starts it at boot")
 
     def _leave_out_bystanders(self) -> None:
         """Keep the hosts that run a known program, and those that their files name, such as a backup server."""
@@ -134,14 +161,15 @@ class RenderedHosts:
             self.stack.differ(self._inventory, f"{described.host} has no address", lab, decisive=False)
 
     def _complete_servers(self) -> None:
-        """Add the files of Debian's package to each server that the playbook configures only in part."""
+        """Add the files of a new installation to each server that the playbook configures only in part."""
         managed = {service.host.name for service in running(with_units(self.stack), *SERVER_OWNERS)}
         for host in (host for host in self.stack.hosts if host.name not in managed):
-            for directory in sorted({match[0] for match in map(DEBIAN_CLUSTER.match, host.files) if match}):
+            matches = [DEBIAN_CLUSTER.match(path) or _RED_HAT_CLUSTER.match(path) for path in host.files]
+            for directory in sorted({match[0] for match in matches if match}):
                 for path in (f"{directory}{name}.conf" for name in ("postgresql", "pg_hba", "pg_ident")):
                     if path not in host.files:
                         host.files[path] = HostFile(packaged_text(path).encode(), f"{host.name}{path}")
-                        lab = "the lab supplies one like Debian's"
+                        lab = "the lab supplies one like that of a new installation"
                         self.stack.differ(self.stack.origin, f"no task writes {path}", lab, decisive=False)
 
     def _supply_store(self) -> None:
@@ -187,6 +215,22 @@ def _service_states(events: Iterable[PlaybookEvent]) -> tuple[dict[str, bool], d
             else:
                 at_boot[unit] = state == "enabled"
     return at_boot, is_running
+
+
+def _unit_for(host: StackHost, program: str) -> str:
+    """Return the unit that runs a program with the host's configuration, or "" if the host has none."""
+    if program == "postgres":
+        if host.matching("/etc/postgresql/*"):
+            return "postgresql"
+        version = re.search(r"/var/lib/pgsql/(\d+)/data", "\n".join([*host.files, _text_of([host])]))
+        return f"postgresql-{version[1]}" if version else ""
+    if program == "etcd" and not usual_config(host, program):
+        configs = host.matching("/etc/etcd*.y*ml")
+        if configs and not host.matching("*/systemd/system/etcd.service"):
+            unit = f"[Service]\nExecStart=/usr/bin/etcd --config-file {configs[0]}\n"
+            host.supply("/etc/systemd/system/etcd.service", unit)
+        return program if host.matching("/etc/etcd*") else ""
+    return {"pgpool": "pgpool2"}.get(program, program) if usual_config(host, program) else ""
 
 
 def program_of(unit: str) -> str:

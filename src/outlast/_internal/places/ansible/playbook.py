@@ -11,18 +11,28 @@ from typing import Final
 
 from outlast._internal.base.errors import ConfigError
 
-_PLAY: Final = re.compile(r"(?m)^ *(- +\{?|  |.*, *)(hosts|(ansible\.builtin\.)?import_playbook):")
+_PLAY: Final = re.compile(r"(?m)^ *(- +\{?|  |.*, *)(hosts|include|(ansible\.builtin\.)?import_playbook):")
 _HEAD_BYTES: Final = 1 << 20
 _EXTRA_VARIABLE: Final = re.compile(r"\s*([A-Za-z_]\w*=|\{)|@.")
 
 
 @dataclass(frozen=True, slots=True)
 class Playbook:
-    """A playbook, with the values of Ansible's options ``--inventory`` and ``--extra-vars``."""
+    """A playbook, with the values of Ansible's options ``--inventory`` and ``--extra-vars``.
+
+    Attributes:
+        file: The playbook, or the directory of a role for all hosts.
+        later_files: The playbooks that run after it.
+    """
 
     file: str
     inventories: tuple[str, ...]
     extra_vars: tuple[str, ...] = ()
+    later_files: tuple[str, ...] = ()
+
+    @property
+    def files(self) -> tuple[str, ...]:
+        return (self.file, *self.later_files)
 
     @property
     def variable_files(self) -> list[str]:
@@ -44,20 +54,19 @@ def playbook_in(
                 "requires a playbook and its inventory", key="--extra-vars", hint="add -i INVENTORY"
             )
         return None
-    if len(sources) != 1:
-        raise ConfigError(
-            "requires exactly one playbook", key="--inventory", hint="for example: site.yml -i inventory"
-        )
-    playbook = Playbook(sources[0], tuple(inventories), tuple(extra_vars))
-    for name in (playbook.file, *playbook.variable_files, *inventories):
+    if not sources:
+        raise ConfigError("requires a playbook", key="--inventory", hint="for example: site.yml -i inventory")
+    playbook = Playbook(sources[0], tuple(inventories), tuple(extra_vars), tuple(sources[1:]))
+    for name in (*playbook.files, *playbook.variable_files, *inventories):
         if not Path(name).exists() and not (name in inventories and is_host_list(name)):
             raise ConfigError("no such file or directory", file=name)
-    if not _is_playbook(Path(playbook.file)):
-        raise ConfigError(
-            "this is not a playbook",
-            file=playbook.file,
-            hint="name the file that you pass to ansible-playbook",
-        )
+    for name in playbook.files:
+        if not _is_playbook(Path(name)) and not any(Path(name).glob("tasks/main.y*ml")):
+            raise ConfigError(
+                "this is not a playbook",
+                file=name,
+                hint="name the file that you pass to ansible-playbook, or the directory of a role",
+            )
     if not all(map(_EXTRA_VARIABLE.match, extra_vars)):  # the message omits the value, which may be a secret
         raise ConfigError("expected NAME=VALUE, a JSON object or @FILE", key="--extra-vars")
     return playbook

@@ -28,6 +28,8 @@ _ENCRYPTED_VALUE: Final = re.compile(
 _MAY_NAME_SECRET: Final = re.compile(rb"(?i)\b\w{0,60}(?:pass|pw|secret|token|key)\w{0,60}\b")
 _DERIVED: Final = re.compile(r"(?i)hash|scram|md5|pgpass$|(word|secret|token|key|list|user)s$|list$")
 """The names of what is made from a secret, or holds several. A single word could not replace them."""
+_PACKAGE_TASK: Final = re.compile(rb"(?m)^[- \t]*(?:ansible\.builtin\.|action: *)?(apt|yum|dnf)[: ]")
+_PYTHON_2_LOOP: Final = re.compile(rb"(\{[{%][^{}\n]{0,200}\.)iter(?=(?:items|keys|values)\(\))")
 
 
 def in_seal(path: str | Path) -> str:
@@ -44,7 +46,8 @@ def made_up_secret(name: str) -> str:
 
 def project_root(playbook: Playbook) -> Path:
     """Return the directory that holds a playbook's project. Raises ConfigError if that is too much to show."""
-    start, home = Path(playbook.file).resolve().parent, Path.home().resolve()
+    path, home = Path(playbook.file).resolve(), Path.home().resolve()
+    start = path if path.is_dir() else path.parent
     candidates = [directory for directory in (start, *start.parents) if not home.is_relative_to(directory)]
     if not candidates:
         raise ConfigError(
@@ -72,13 +75,19 @@ class StagedProject:
         self.encrypted: set[str] = set()
         self._stage = stage
         self._count = self._size = 0
+        self._package_managers: set[bytes] = set()
         self.add(self.root)
-        for name in playbook.variable_files:
+        for name in (*playbook.later_files, *playbook.variable_files):
             self.add(Path(name))
         for inventory in (Path(name).resolve() for name in playbook.inventories if not is_host_list(name)):
             self.add(inventory)
             for directory in _VARIABLE_DIRECTORIES if inventory.is_file() else ():
                 self.add(inventory.with_name(directory))
+
+    @property
+    def distribution(self) -> str:
+        """The distribution that the project's tasks suggest: Rocky if they install packages only as Red Hat does."""
+        return "Rocky" if self._package_managers and b"apt" not in self._package_managers else "Debian"
 
     def add(self, path: Path) -> None:
         """Copy a file or a directory, unless it is missing or has been copied. Raises ConfigError."""
@@ -134,6 +143,10 @@ class StagedProject:
         if is_huge or content.startswith(_ENCRYPTED):
             name = VAULT + hashlib.sha256(bytes(path)).hexdigest()[:8]
             return f"{name}: {json.dumps(str(path))}\n".encode()
+        if path.suffix in (".yml", ".yaml"):
+            self._package_managers.update(_PACKAGE_TASK.findall(content))
+        if path.suffix in (".yml", ".yaml", ".j2"):
+            content = _PYTHON_2_LOOP.sub(rb"\1", content)
         for word in set(_MAY_NAME_SECRET.findall(content)):
             if value := made_up_secret(word.decode()):
                 self.secrets[word.decode()] = value

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import Final
 
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.lab_differences import LabDifference, described
@@ -26,6 +27,8 @@ from outlast._internal.places.ansible.installation import find_ansible
 from outlast._internal.places.ansible.messages import first_error, place_of_error
 from outlast._internal.places.ansible.playbook import Playbook
 from outlast._internal.places.ansible.sealed_run import COLLECT_HINT, PlaybookRun, run_playbook
+
+_SYSTEMS: Final = {"Debian": "Debian 12", "Rocky": "Rocky Linux 9"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,7 +56,7 @@ class RenderedPlaybook:
         """Save the hosts in the cache, and return their directory. The same files always get the same directory."""
         parent = cache_folder() / "rendered"
         parent.mkdir(mode=0o700, exist_ok=True)
-        name = Path(self.stack.origin).stem
+        name = Path(self.stack.origin).resolve().stem
         with TemporaryDirectory(dir=parent) as scratch:
             fresh = Path(scratch, "fresh")
             fresh.mkdir(mode=0o700)
@@ -94,39 +97,70 @@ def _require_end(run: PlaybookRun, playbook: Playbook) -> None:
     else:
         last_line = run.log.strip().rpartition("\n")[2]
         reason, place = first_error(run.log if is_error_logged else last_line), place_of_error(run.log)
-    hint = "pass the values that it lacks with -e NAME=VALUE"
-    if re.search(r"role .* not found|collection|No (filter|test) named", reason):
-        hint = (
-            "install the project's roles and collections, as in: ansible-galaxy install -r requirements.yml"
-        )
-    elif "inventory" in reason:
-        hint = "a dynamic inventory has no network here, so save it with: ansible-inventory -i INVENTORY --list --yaml"
     raise ConfigError(
-        f"Ansible stopped: {reason}", file=place or playbook.file, hint=f"{hint}\n{COLLECT_HINT}"
+        f"Ansible stopped: {reason}",
+        file=place or playbook.file,
+        hint=f"{_hint_for_stop(reason, run)}\n{COLLECT_HINT}",
     )
+
+
+def _hint_for_stop(reason: str, run: PlaybookRun) -> str:
+    if undefined := re.search(r"'(\w+)' is undefined", reason):
+        return f"add -e {undefined[1]}=VALUE"
+    if re.search(r"collection|No (filter|test) named|lookup plugin", reason):
+        return "install the project's collections; the Python package 'ansible' includes the usual ones"
+    if re.search(r"(?i)pars.*inventory|inventory (source|plugin)", reason):
+        return (
+            "pass an inventory file that lists the hosts, because Ansible has no network here\n"
+            "'ansible-inventory --list --yaml' saves a dynamic inventory, but it contacts that inventory's provider"
+        )
+    if re.search(r"(?i)could not find|no file was found|not found", reason):
+        return f"add the file if it is missing; {_hint_for_system(run)}"
+    return "correct the task, or pass the values that it lacks with -e NAME=VALUE"
+
+
+def _hint_for_system(run: PlaybookRun) -> str:
+    example = "-e ansible_distribution=Ubuntu -e ansible_distribution_version=22.04"
+    return f"if your hosts do not run {_SYSTEMS[run.distribution]}, state their system, as in {example}"
 
 
 def _require_server(stack: Stack, run: PlaybookRun) -> None:
     if running(with_units(stack), *SERVERS):
         return
+    reason = "its tasks configure and start neither Patroni, pg_autoctl nor PostgreSQL"
+    hints = described(stack.differences)[:3]
     if not run.files:
         reason = "its tasks write no file on any host of this inventory"
-    else:
-        reason = "its tasks configure and start neither Patroni, pg_autoctl nor PostgreSQL"
-    hint = "check that the inventory has the groups of its plays; for another system than Debian 12, add a variable "
-    hint += "such as -e ansible_distribution=Rocky"
-    raise ConfigError(
-        reason, file=stack.origin, hint="\n".join([*described(stack.differences)[:3], hint, COLLECT_HINT])
-    )
+    if any(re.search(r"\bpg_autoctl\s+create\b", event.text) for event in run.of_kind("command")):
+        reason = "'pg_autoctl create' writes this cluster's configuration, and Outlast runs no command of a playbook"
+        raise ConfigError(reason, file=stack.origin, hint=COLLECT_HINT.removeprefix("or "))
+    if groups := sorted({event.text for event in run.of_kind("unmatched")}):
+        hints.append(f"the inventory has no host for the plays on {joined(groups)}")
+    hints += ["if several playbooks deploy the cluster, name them all, in order", _hint_for_system(run)]
+    raise ConfigError(reason, file=stack.origin, hint="\n".join([*hints, COLLECT_HINT]))
 
 
 def _guesses(run: PlaybookRun, playbook: Playbook) -> Iterator[LabDifference]:
     yield LabDifference(
         file=playbook.file,
         yours="Ansible gathered no facts",
-        lab="each host is a new Debian 12 with 4 GiB and the address in the inventory, unless a variable states a fact",
+        lab=f"each host is a new {_SYSTEMS[run.distribution]} with 4 GiB and the address in the inventory, "
+        "unless a variable states a fact",
         decisive=False,
     )
+    if removed := sorted({event.text for event in run.of_kind("legacy")}):
+        yield LabDifference(
+            file=playbook.file,
+            yours=f"the playbook uses {joined(removed)}, which Ansible has removed",
+            lab="Outlast reads it as older versions did",
+            decisive=False,
+        )
+    if roles := sorted({event.text for event in run.of_kind("absent")}):
+        yield LabDifference(
+            file=playbook.file,
+            yours=f"Ansible lacks the role {joined(roles)}",
+            lab="the lab leaves out its tasks and variables, until you install it with ansible-galaxy",
+        )
     if run.made_up:
         yours = f"Ansible has no value for {joined(sorted(run.made_up))}"
         yield LabDifference(

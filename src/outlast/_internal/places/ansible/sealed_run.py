@@ -35,6 +35,8 @@ _SETTINGS: Final = {
     "ANSIBLE_FORKS": "1",  # the hosts take turns, so that the same input gives the same files
     "ANSIBLE_STDOUT_CALLBACK": "outlast",
     "ANSIBLE_STRATEGY": "linear",
+    "ANSIBLE_INVENTORY_ENABLED": "host_list,script,auto,yaml,ini,toml",  # the default
+    "ANSIBLE_ALLOW_BROKEN_CONDITIONALS": "1",  # as before 2.19, a condition need not be a boolean
     "ANSIBLE_CACHE_PLUGIN": "memory",
     "ANSIBLE_LOG_PATH": os.devnull,
     "ANSIBLE_LOCAL_TEMP": "/tmp/ansible",
@@ -71,6 +73,7 @@ class PlaybookRun:
         log: The end of Ansible's output.
         files: The content of each file by its path, for each host.
         made_up: The secret variables that got made-up values.
+        distribution: The hosts' distribution, unless a variable states it.
     """
 
     status: int
@@ -78,6 +81,7 @@ class PlaybookRun:
     events: list[PlaybookEvent]
     files: dict[str, dict[str, bytes]]
     made_up: set[str]
+    distribution: str
 
     def of_kind(self, *kinds: str) -> list[PlaybookEvent]:
         return [event for event in self.events if event.kind in kinds]
@@ -105,7 +109,7 @@ def run_playbook(
                     file=playbook.file,
                     hint=_hint_for_speed(supplied),
                 ) from None
-            run = _read_run(json.loads(output), supplied | project.encrypted)
+            run = _read_run(json.loads(output), supplied | project.encrypted, project.distribution)
             wanted = {event.text for event in run.of_kind("wanted")} & project.secrets.keys()
             if wanted <= supplied:
                 return run
@@ -164,11 +168,16 @@ def _request(playbook: Playbook, project: StagedProject, secrets: Mapping[str, s
     arguments += [f"--extra-vars={text}" for text in (json.dumps(secrets), *stated, json.dumps(_NO_LOGIN))]
     directory = Path.cwd() if Path.cwd().is_relative_to(project.root) else project.root
     return RenderRequest(
-        directory=in_seal(directory), arguments=[*arguments, in_seal(playbook.file)], secrets=project.secrets
+        directory=in_seal(directory),
+        root=in_seal(project.root),
+        distribution=project.distribution,
+        playbooks=list(map(in_seal, playbook.files)),
+        arguments=arguments,
+        secrets=project.secrets,
     )
 
 
-def _read_run(document: Mapping[str, Any], made_up: set[str]) -> PlaybookRun:
+def _read_run(document: Mapping[str, Any], made_up: set[str], distribution: str) -> PlaybookRun:
     """Read the seal's output. The project's code could have written it, so no path may lead out of its host."""
     events = []
     for stated in document["events"]:
@@ -181,7 +190,9 @@ def _read_run(document: Mapping[str, Any], made_up: set[str]) -> PlaybookRun:
         for host, own in document["files"].items()
     }
     made_up = made_up | {event.text for event in events if event.kind == "secret"}
-    return PlaybookRun(document["status"], _as_user_sees(document["log"]), events, files, made_up)
+    return PlaybookRun(
+        document["status"], _as_user_sees(document["log"]), events, files, made_up, distribution
+    )
 
 
 def _as_user_sees(text: str) -> str:

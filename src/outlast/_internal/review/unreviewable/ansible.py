@@ -46,8 +46,15 @@ _OTHER_GROUP: Final = re.compile(
     r"backrest|backup|barman|admin|monitor|exporter|mysql|maria|mongo|redis|k8s|kube"
 )
 _OTHER_PLAYBOOK: Final = re.compile(
-    r"remove|destroy|clean|uninstall|up(grade|date)|switchover|failover|restore|test"
+    r"remove|destroy|clean|uninstall|up(grade|date)|switchover|failover|restore|test|verify|check|reset|teardown"
 )
+_MAIN_NAMES: Final = ("site", "main", "playbook")
+_PARTS: Final = (
+    *("etcd|consul|zookeeper", r"postgres|(?<![a-z])pg(?![a-z])", "patroni", "repmgr"),
+    *("pgpool", "pgbouncer", "haproxy", "keepalived"),
+)
+"""The names of playbooks that each deploy one part of a cluster, in the order in which they usually run."""
+_EXAMPLE: Final = re.compile("example|sample")
 _HOST_NAME: Final = re.compile(r"(?!localhost$|127\.)\w[\w.-]*", re.ASCII)
 _USER_NAME: Final = re.compile(r"\w[\w.-]*", re.ASCII)
 
@@ -66,6 +73,8 @@ def find_ansible(repository: RepositoryFiles, is_workable: IsWorkable | None) ->
     if not repository.of("playbook", "tasks"):
         return _variables_alone(repository)
     manager = manager_of([*own, *templates])
+    if not manager and any(file.replicates for file in own):
+        manager = "PostgreSQL with replication"
     if not manager:
         return []
     playbooks = _in_use(repository.of("playbook"))
@@ -79,31 +88,57 @@ def find_ansible(repository: RepositoryFiles, is_workable: IsWorkable | None) ->
         Unreviewable("ansible", first.path, summary, step, holds_settings=bool(templates))
         for _, step in _collect_steps(repository, when)
     ]
-    if not playbooks:
+    sources = _playbooks_to_run(playbooks) if playbooks else _role_to_run(repository)
+    if not sources:
         return found
-    playbook = min(playbooks, key=_rank_of_playbook).path
-    step = _render_step(playbook, repository)
-    return [
-        replace(item, file=playbook) for item in (replace(found[0], kind="playbook", next_step=step), *found)
+    step = _render_step(sources, repository)
+    file = sources[0] if playbooks else first.path
+    return [replace(item, file=file) for item in (replace(found[0], kind="playbook", next_step=step), *found)]
+
+
+def _playbooks_to_run(playbooks: Sequence[RepositoryFile]) -> list[Path]:
+    """Return the main playbook, or else those that each deploy a step or a part of the cluster."""
+    best = min(playbooks, key=_rank_of_playbook)
+    if best.path.stem in _MAIN_NAMES or best.has(r"^- +(ansible\.builtin\.)?(import_playbook|include):"):
+        return [best.path]
+    siblings = [
+        file.path
+        for file in playbooks
+        if file.path.parent == best.path.parent and not _OTHER_PLAYBOOK.search(file.path.stem.lower())
     ]
+    steps = [path for path in siblings if re.match(r"\d", path.name)]
+    if best.path in steps:
+        return sorted(steps, key=lambda path: int(re.split(r"\D", path.name)[0]))
+    parts = {part: [path for path in siblings if re.search(part, path.stem.lower())] for part in _PARTS}
+    chosen = [min(paths, key=lambda path: len(path.name)) for paths in parts.values() if paths]
+    return list(dict.fromkeys(chosen)) if best.path in chosen else [best.path]
 
 
-def _render_step(playbook: Path, repository: RepositoryFiles) -> NextStep:
-    """Suggest the command that renders a playbook with the likeliest inventory."""
+def _role_to_run(repository: RepositoryFiles) -> list[Path]:
+    """Return the directory of the repository's role, if it has only one."""
+    roles = [file.path.parent.parent for file in _in_use(repository.of("tasks")) if file.path.stem == "main"]
+    return roles if len(roles) == 1 else []
+
+
+def _render_step(sources: Sequence[Path], repository: RepositoryFiles) -> NextStep:
+    """Suggest the command that renders playbooks or a role with the likeliest inventory."""
     inventories = _in_use(repository.of("inventory"))
+    inventories = inventories or [
+        file for file in repository.of("inventory") if _EXAMPLE.search(file.path.name)
+    ]
     inventories.sort(key=lambda file: not _ssh_destinations(file, repository))
     purpose = "to test the files that your own Ansible renders, without reaching any host"
     if not inventories:
         purpose += ", with your inventory in place of INVENTORY"
     inventory = argument(inventories[0].path) if inventories else "INVENTORY"
-    return NextStep(purpose, f"outlast assess {argument(playbook)} -i {inventory}")
+    return NextStep(purpose, f"outlast assess {' '.join(map(argument, sources))} -i {inventory}")
 
 
 def _rank_of_playbook(file: RepositoryFile) -> tuple[bool, ...]:
     name = file.path.stem.lower()
     return (
         bool(_OTHER_PLAYBOOK.search(name)),
-        name not in ("site", "main", "playbook"),
+        name not in _MAIN_NAMES,
         not re.search("deploy|install|setup|cluster", name),
         not file.mentions,
     )
@@ -114,8 +149,7 @@ def _in_use(files: Sequence[RepositoryFile]) -> list[RepositoryFile]:
     return [
         file
         for file in files
-        if not re.search("example|sample", file.path.name)
-        and not {"tests", "molecule"} & set(file.path.parts[-3:-1])
+        if not _EXAMPLE.search(file.path.name) and not {"tests", "molecule"} & set(file.path.parts[-3:-1])
     ]
 
 

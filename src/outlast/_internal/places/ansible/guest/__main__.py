@@ -20,25 +20,39 @@ _FIRST_PLAY: Final = "- {name: outlast_facts, hosts: all, tasks: [{outlast_facts
 def run_playbook() -> None:
     """Run Ansible's own command in this process, with Outlast's plugins. Raises SystemExit."""
     from ansible.cli.playbook import main
-    from ansible.plugins.loader import action_loader, callback_loader
+    from ansible.plugins.loader import action_loader, callback_loader, filter_loader
 
+    from .legacy import install_legacy_hooks
+    from .roles import install_role_hook
     from .tasks import ACTION, install_hooks
 
     for loader, name, code in (
         (action_loader, ACTION, "from guest.actions import ActionModule"),
         (callback_loader, "outlast", "from guest.callback import CallbackModule"),
+        (filter_loader, "outlast", "from guest.legacy import FilterModule"),
     ):
         directory = WORK / loader.subdir
         directory.mkdir()
         (directory / f"{name}.py").write_text(code)
         loader.add_directory(str(directory))
     install_hooks()
+    install_legacy_hooks()
+    install_role_hook()
     os.register_at_fork(after_in_child=gc.disable)  # a collection would copy all memory for each task
-    *options, playbook = request()["arguments"]
-    first = Path(playbook).with_name(".outlast-facts.yml")  # beside the playbook, to get the same group_vars
+    playbooks = list(map(_as_playbook, request()["playbooks"]))
+    first = Path(playbooks[0]).with_name(".outlast-facts.yml")  # beside it, to get the same group_vars
     first.write_text(_FIRST_PLAY)
     os.chdir(request()["directory"])
-    main(["ansible-playbook", *options, str(first), playbook])
+    main(["ansible-playbook", *request()["arguments"], str(first), *playbooks])
+
+
+def _as_playbook(path: str) -> str:
+    """Return the path of a playbook. For a role's directory, write one that applies the role to all hosts."""
+    if not Path(path).is_dir():
+        return path
+    playbook = Path(path, ".outlast-role.yml")
+    playbook.write_text(json.dumps([{"hosts": "all", "roles": [path]}]))
+    return str(playbook)
 
 
 def read_files(root: Path) -> dict[str, str]:

@@ -5,6 +5,8 @@ from __future__ import annotations
 import base64
 import json
 import re
+import shlex
+import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 from types import SimpleNamespace
@@ -14,9 +16,11 @@ from ansible.errors import AnsibleError
 from ansible.playbook.task import Task
 from ansible.plugins.action import ActionBase
 
+from .clones import follow_clone
 from .facts import facts_of
 from .files import PATH_ARGUMENTS, Arguments, HostFiles, full_path, is_set, path_in
 from .journal import CONTROLLER, UNKNOWN, VAULT, PlaybookEvent, record, request
+from .shell_edits import apply_edits
 from .tasks import FACTS, registered_names, stated_task
 from .unknowns import Certainty, conditions_of, expressions_in, find_unknown, mark
 
@@ -31,6 +35,10 @@ COMMANDS: Final = ("command", "shell", "raw", "script", "expect")
 _FACT_MODULES: Final = {"package_facts": "packages", "service_facts": "services"}
 _UNDEFINED: Final = re.compile(r"'(\w+)' is undefined")
 _UNDEFINED_MAX: Final = 50
+_RUN_FILE: Final = re.compile(
+    r"""(?m)(?:^|[;&<]|\b(?:ba)?sh |\bsudo | -[cf] )[ "']*(/[\w./-]+\.(?:sh|sql))\b"""
+)
+"""Matches a script that a command runs."""
 _INCLUDED: Final = re.compile(r"""['"]([\w./-]+\.\w+)['"]""")
 
 
@@ -160,10 +168,25 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             times = [str(arguments.get(key, "*")) for key in ("minute", "hour", "day", "month", "weekday")]
             when = f"@{arguments['special_time']}" if arguments.get("special_time") else " ".join(times)
             files.append("/etc/cron.d/ansible", f"{when} {arguments.get('user', 'root')} {arguments['job']}")
-        else:
+        elif not self._edit_by_command(arguments):
             self._skip(arguments)
         self._certainty = "unknown" if self._stated.may_fail else "succeeded"
         return self._unknown_result()
+
+    def _edit_by_command(self, arguments: Arguments) -> bool:
+        """Apply a command that only edits files, and return whether it was one."""
+        module, command = self._stated.module, command_in(arguments)
+        if module == "command" and command.startswith("sed "):
+            command = shlex.join(shlex.split(command))
+        elif module != "shell":
+            return False
+        if self._files.host == CONTROLLER or "creates" in arguments or "removes" in arguments:
+            return False
+        is_dash = self._variables.get("ansible_os_family") == "Debian" and "executable" not in arguments
+        try:
+            return apply_edits(command, self._files, "dash" if is_dash else "bash")
+        except subprocess.SubprocessError:
+            return False
 
     def _write(self, arguments: Arguments) -> None:
         module, files = self._stated.module, self._files
@@ -258,7 +281,10 @@ class ActionModule(ActionBase):  # type: ignore[misc]
                 command = Path(self._find_needle("files", command.split()[0])).read_text(errors="replace")
             except AnsibleError as error:
                 self._files.record("failed", text=str(error), names=("script",))
+        for script in map(self._files.locate, _RUN_FILE.findall(command)):
+            command += "\n" + script.read_text(errors="replace") if script.is_file() else ""
         self._files.record("command", text=command)
+        follow_clone(command, HostFiles(self._files.host, self._task.get_path()))
 
     def _unknown_result(self) -> dict[str, Any]:
         if fact := _FACT_MODULES.get(self._stated.module):

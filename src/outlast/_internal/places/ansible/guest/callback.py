@@ -17,7 +17,8 @@ from ansible.plugins.callback import CallbackBase
 from ansible.template import Templar
 
 from .actions import COMMANDS, SERVICES, WRITERS, command_in, path_in_stated, target_of, undefined_in
-from .files import full_path
+from .clones import follow_clone
+from .files import HostFiles, full_path
 from .journal import EventKind, PlaybookEvent, record
 from .tasks import CHANGE_VARIABLES, INCLUDES, registered_names, stated_task
 from .unknowns import STATED_NAMES, conditions_of, expressions_in, find_unknown, mark, want_secret
@@ -52,6 +53,11 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
     def v2_playbook_on_play_start(self, play: Play) -> None:
         self._play = play
         STATED_NAMES.update(play.get_variable_manager().extra_vars)
+
+    @_recording_errors
+    def v2_playbook_on_no_hosts_matched(self) -> None:
+        hosts = self._play.hosts
+        record(PlaybookEvent("unmatched", text=hosts if isinstance(hosts, str) else ",".join(hosts)))
 
     @_recording_errors
     def v2_playbook_on_task_start(self, task: Task, is_conditional: bool) -> None:
@@ -102,7 +108,7 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
         task, outcome = result._task, result._result
         if outcome.get("results"):
             return  # each item was reported
-        message = str(outcome.get("msg"))
+        message = str(outcome.get("message") or outcome.get("msg"))  # include_vars uses the former
         if want_secret(undefined_in(message)):
             return
         if stated_task(task).module == "set_fact":
@@ -151,6 +157,7 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
         if stated.module in COMMANDS:
             command = command_in(template(stated.arguments) or stated.arguments)
             record(PlaybookEvent("command", host, task.get_path(), text=command))
+            follow_clone(command, HostFiles(host, task.get_path()))  # the lab clones each standby anyway
         elif stated.module in (*WRITERS, *SERVICES, *INCLUDES, "sysctl"):
             path = "" if stated.module in INCLUDES else str(template(path_in_stated(stated.arguments)))
             if stated.module == "sysctl":

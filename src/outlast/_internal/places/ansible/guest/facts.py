@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from ipaddress import IPv4Address, IPv4Interface
 from typing import Any, Final
 
-from .journal import PlaybookEvent, record
+from .journal import PlaybookEvent, record, request
 
 _MADE_UP_NETWORK: Final = IPv4Address("10.77.0.11")
 _DEVICES: Final = ("eth0", "eth1", "ens3", "ens18", "ens33", "ens160", "ens192", "enp0s3", "enp0s8", "enp1s0")
@@ -37,6 +37,8 @@ _MACHINE: Final = {
     "processor_count": 1,
     "selinux": {"status": "disabled"},
     "user_id": "root",
+    "user_dir": "/root",
+    "userspace_bits": "64",
     "env": {"HOME": "/root", "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"},
     "python": {"version": {"major": 3, "minor": 11}, "executable": "/usr/bin/python3"},
     "python_version": "3.11.2",
@@ -100,7 +102,8 @@ def _own_addresses(variables: Mapping[str, Any]) -> list[str]:
 
 
 def _system(own: Mapping[str, Any]) -> dict[str, object]:
-    usual = "Rocky" if own.get("ansible_os_family") == "RedHat" else "Debian"
+    families = {"RedHat": "Rocky", "Debian": "Debian"}
+    usual = families.get(own.get("ansible_os_family", ""), request()["distribution"])
     name = str(own.get("ansible_distribution", usual))
     stated = own.get("ansible_distribution_version") or own.get("ansible_distribution_major_version")
     version = str(stated or _VERSIONS.get(name, _RED_HAT_VERSION))

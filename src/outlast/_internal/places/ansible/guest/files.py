@@ -129,19 +129,23 @@ class HostFiles:
 
     def edit(self, python_module: str, arguments: Arguments) -> dict[str, Any]:
         """Run a real module, such as ``lineinfile``, on the host's file. Raises RuntimeError if it fails."""
-        path = path_in(arguments)
-        is_new = not self.locate(path).exists()
-        place = self._prepare(path)
-        if is_new:
-            place.write_text(packaged_text(full_path(path)))
-            self.record("packaged", full_path(path), "create" if is_set(arguments, "create") else "")
-        self.record("edited", full_path(path))
+        place = self.open_for_edit(path_in(arguments), may_create=is_set(arguments, "create"))
         stated = {key: str(place) if key in PATH_ARGUMENTS else value for key, value in arguments.items()}
         kept = {key: value for key, value in stated.items() if key not in _NOT_FOR_A_COPY}
         result = _run_module(python_module, kept)
         if result.get("failed"):
             raise RuntimeError(result.get("msg"))
         return {"changed": bool(result.get("changed"))}
+
+    def open_for_edit(self, path: str, *, may_create: bool = False) -> Path:
+        """Record an edit, and return the file. One that no task has written starts as a package's stand-in."""
+        is_new = not self.locate(path).exists()
+        place = self._prepare(path)
+        if is_new:
+            place.write_text(packaged_text(full_path(path)))
+            self.record("packaged", full_path(path), "create" if may_create else "")
+        self.record("edited", full_path(path))
+        return place
 
     def append(self, path: str, line: str) -> None:
         with self._prepare(path).open("a") as file:
@@ -179,4 +183,9 @@ def _run_module(python_module: str, arguments: Arguments) -> dict[str, Any]:
             os._exit(0)
     os.waitpid(child, 0)
     result: dict[str, Any] = json.loads(reply.read_text() or "{}")
-    return result or {"failed": True, "msg": f"{python_module} is not installed, or cannot run"}
+    return result or {"failed": True, "msg": _not_installed(python_module)}
+
+
+def _not_installed(python_module: str) -> str:
+    name = python_module.removeprefix("ansible_collections.").replace(".plugins.modules", "")
+    return f"{name} is not installed, or cannot run; the Python package 'ansible' includes it"

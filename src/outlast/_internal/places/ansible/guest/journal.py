@@ -33,6 +33,9 @@ EventKind = Literal[
     "stopped",  # text: why the playbook stops
     "secret",  # text: a variable that was made up
     "wanted",  # text: a variable that the next run must make up
+    "legacy",  # text: a keyword that Ansible has removed, and that was translated
+    "unmatched",  # text: the hosts of a play, if the inventory has none of them
+    "absent",  # text: a role that is not installed
     "vault",  # path: an encrypted file that Ansible loaded
 ]
 
@@ -41,11 +44,16 @@ class RenderRequest(TypedDict):
     """The input of a run.
 
     Attributes:
-        arguments: The arguments of ``ansible-playbook``. They may hold secrets, so no process has them in its argv.
+        root: The project's directory.
+        distribution: The hosts' distribution, unless a variable states it.
+        arguments: The options of ``ansible-playbook``. They may hold secrets, so no process has them in its argv.
         secrets: A made-up value for each variable that is named like a secret.
     """
 
     directory: str
+    root: str
+    distribution: str
+    playbooks: list[str]
     arguments: list[str]
     secrets: dict[str, str]
 

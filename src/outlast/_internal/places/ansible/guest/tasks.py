@@ -11,11 +11,12 @@ from ansible.playbook.play import Play
 from ansible.playbook.task import Task
 
 from .journal import CONTROLLER
+from .legacy import without_removed_keywords
 
 ACTION: Final = "outlast_stand_in"
 FACTS: Final = "outlast_facts"
 """The module of the task that makes up a host's facts, and the name of the play that gives them to all hosts."""
-INCLUDES: Final = ("include", "include_tasks", "include_role")
+INCLUDES: Final = ("include_tasks", "include_role")
 CHANGE_VARIABLES: Final = ("include_vars", "add_host", "group_by")
 _NATIVE: Final = (*INCLUDES, *CHANGE_VARIABLES, "import_tasks", "import_role", "meta", "set_fact")
 """The modules that stay as they are. They reach no host."""
@@ -88,7 +89,7 @@ def _hand_over(data: Any) -> Any:
 
 def _without_interaction(data: Any) -> Any:
     """Return a play that makes up its facts, and asks no questions. A question without a default sets no variable."""
-    changed = copy.copy(data)
+    changed = without_removed_keywords(data)
     changed["gather_facts"] = False
     if changed.get("name") != FACTS:  # for the controller, and for the hosts that add_host has added
         changed["pre_tasks"] = [{FACTS: {}, "tags": ["always"]}, *(changed.get("pre_tasks") or ())]
