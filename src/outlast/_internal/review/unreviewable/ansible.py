@@ -79,7 +79,7 @@ def find_ansible(repository: RepositoryFiles, is_workable: IsWorkable | None) ->
         return []
     playbooks = _in_use(repository.of("playbook"))
     main = next((file for file in playbooks if file.path.stem == "site"), None)
-    first = [*templates, *(file for file in own if file.mentions)][0]
+    first = [*templates, *(file for file in own if file.replicates)][0]
     summary = f"an Ansible {'playbook' if playbooks else 'role'} that deploys {manager}"
     if templates:
         summary += " from templates"
