@@ -283,3 +283,10 @@ def test_a_synchronous_node_count_of_zero_harms_only_quorum_commit(tmp_path, mod
     )
     assert describe(paths)["sync"] == sync
     assert bool(found(paths, "patroni-sync-count-zero")) is is_reported
+
+
+def test_a_misplaced_namespace_is_not_moved_on_a_running_cluster(tmp_path):
+    paths = write(tmp_path, ("db*", "  data_dir", "  namespace: /other/\n  data_dir"))
+    (item, *_) = (item for item in review_files(paths) if item.rule == "patroni-misplaced-key")
+    assert "before the cluster's first start" in item.correction
+    assert all(b"\nnamespace:" not in content for content in corrected_files(paths).values())

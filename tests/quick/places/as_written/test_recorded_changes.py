@@ -138,3 +138,14 @@ def test_a_stated_parameter_with_another_value_is_decisive_unless_a_script_sets_
     (found,) = changed_settings(stated, values, "")
     assert (found.yours, Path(found.file).name, found.decisive) == ("wal_log_hints", "postgresql.conf", True)
     assert not list(changed_settings(stated, values, "ALTER SYSTEM SET wal_log_hints = off"))
+
+
+@pytest.mark.parametrize(("directory", "is_linked"), [("pgpool-II", True), ("pgpool2", False)])
+def test_debians_pgpool_finds_the_files_in_red_hats_directory(directory, is_linked):
+    stack = read_stack([str(EXAMPLE)])
+    host = stack.hosts[0]
+    host.supply(f"/etc/{directory}/pgpool.conf", "")
+    roots.supply_system(host, stack, {})
+    assert (
+        any(b'"/etc/pgpool2": "/etc/pgpool-II"' in file.content for file in host.files.values()) is is_linked
+    )

@@ -153,10 +153,20 @@ def supply_system(host: StackHost, stack: Stack, links: Mapping[str, str]) -> No
         SETTINGS,
         json.dumps(
             InitSettings(
-                directories=wanted, links=dict(links), logs=list(dict.fromkeys(logs)), port=facts["port"]
+                directories=wanted,
+                links={**_packaged_links(host), **links},
+                logs=list(dict.fromkeys(logs)),
+                port=facts["port"],
             )
         ),
     )
+
+
+def _packaged_links(host: StackHost) -> dict[str, str]:
+    """Return the link with which Debian's Pgpool-II finds its files where Red Hat's build looks for them."""
+    if host.matching("/etc/pgpool-II/*") and not host.matching("/etc/pgpool2/*"):
+        return {"/etc/pgpool2": "/etc/pgpool-II"}
+    return {}
 
 
 def is_supplied_etcd(host: StackHost) -> bool:

@@ -74,7 +74,8 @@ NEVER_PROMOTED: Final = ReviewRule(
     severity="warning",
     summary="{key} is {value}",
     consequence="This node is never promoted automatically.",
-    correction="Change it unless that is intended.",
+    correction="Change it unless that is intended. With repmgr, a node with failover=manual also needs priority=0, "
+    "or it can win an election and block the failover.",
     cost="The node must be able to carry the primary's load.",
     source="Patroni's ha.py, is_healthiest_node; repmgr's repmgrd-physical.c, do_election",
     example=RuleExample(cluster="patroni", files="db3.yml", bad="nofailover: true", good="nofailover: false"),

@@ -31,6 +31,11 @@ from outlast._internal.systems.patroni.rules.examples import (
     dynamic_example,
 )
 
+_RISKY_TO_MOVE: Final = {
+    "standby_cluster": "if the whole cluster is to be a read-only copy of another",
+    "namespace": "before the cluster's first start, because it changes where the nodes look for their leader",
+}
+"""When it is safe to move a key that would stop or split a running cluster. These keys get no automatic fix."""
 _DYNAMIC: Final = "bootstrap.dcs"
 _HAVE_METHODS: Final = ("bootstrap", "postgresql", f"{_DYNAMIC}.postgresql")
 """The sections that may also hold user-defined methods for bootstrapping or cloning a node."""
@@ -209,9 +214,8 @@ def check_misplaced_keys(deployment: Deployment) -> Iterator[Problem]:
         if len(stray.targets) > 1:
             words = {"wrong": at.key, "place": "the section that it is meant for"}
             yield Problem(at, words, is_certain=stray.is_vital)
-        elif target.path[-1] == "standby_cluster" and not target.value:
-            # Moving it would stop all writes, so offer no automatic fix.
-            place = f"{target.key} if the whole cluster is to be a read-only copy of another. Otherwise, delete it"
+        elif (condition := _RISKY_TO_MOVE.get(str(target.path[-1]))) and not target.value:
+            place = f"{target.key} {condition}. Otherwise, delete it"
             yield Problem(at, {"wrong": at.key, "place": place}, is_certain=stray.is_vital)
         elif at.word != (target.word or str(defaults.get(str(target.path[-1])))):
             fix = partial(
