@@ -115,6 +115,37 @@ def test_a_command_takes_effect_only_if_it_does_nothing_but_literal_edits():
     ]
 
 
+def test_alter_system_reaches_the_server_and_its_later_clone_and_stays_decisive():
+    first, _, rest = CLONING.partition("- command")
+    altering = """\
+- {postgresql_set: {name: wal_level, value: logical}, when: inventory_hostname == 'db1'}
+- command: psql -c "ALTER SYSTEM SET listen_addresses TO '*';"
+  when: inventory_hostname == 'db1'
+"""
+    write_project(f"{first}{altering}- command{rest}", hosts=2)
+    playbook = rendered()
+    for host in playbook.stack.hosts:
+        assert host.text(f"{DATA}/postgresql.conf").endswith(
+            "wal_level = 'logical'\nlisten_addresses = '*'\n"
+        )
+    assert set(decisive(playbook)) == {"this task changes the settings of the running cluster"}
+
+
+def test_a_lost_certificate_and_the_lost_files_of_pgpool_are_decisive():
+    tasks = """\
+- copy: {src: /home/other/server.crt, dest: /var/lib/postgresql/server.crt}
+- copy: {content: "port = 9999", dest: /etc/pgpool2/pgpool.conf}
+- command: pg_md5 --md5auth --username=app example
+- shell: hostname | cut -c3 > /etc/pgpool2/pgpool_node_id
+"""
+    write_project(DEPLOY + tasks)
+    assert sorted(decisive(rendered())) == [
+        "a task copies a certificate or a key that the project lacks",
+        "this task may change /etc/pgpool2/pgpool_node_id",
+        "this task may change /etc/pgpool2/pool_passwd",
+    ]
+
+
 def test_a_role_and_a_later_playbook_run_in_order():
     later = f"- {{hosts: all, tasks: [{{lineinfile: {{path: {PATRONI}, line: 'tags: {{}}'}}}}]}}\n"
     write_project(files={"later.yml": later})

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import fnmatch
+import json
 import posixpath
 import re
 from collections.abc import Collection, Iterator
@@ -69,9 +70,15 @@ _CHANGES_SETTINGS: Final = re.compile(
     r"|\b(patch|put)\b.*/config\b|/config\b.*\b(patch|put)\b"
 )
 _SETTING_MODULES: Final = ("postgresql_set", "postgresql_alter_system")
+_ALTER_SYSTEM: Final = re.compile(
+    r"""(?i)\balter\s+system\s+set\s+([\w.]+)\s*(?:=|\sto\s)\s*('[^'\n]*'|[\w.]+)\s*(?:[;"]|\\"|$)"""
+)
 _CONFIGURATION: Final = re.compile(
     r".*\.(ya?ml|conf|cfg|ini|env|json|hcl|service|timer|txt|sh|py|pgpass)|/etc/default/.+"
 )
+PGPOOL_FILES: Final = ("/pool_passwd", "/pgpool_node_id")
+"""The files that Pgpool-II reads from beside its configuration."""
+_WRITES_POOL_PASSWD: Final = re.compile(r"\bpg_(md5|enc)\b[^\n;|&]* (-m|--md5auth|--update-pass)\b")
 _WORD: Final = re.compile(r"[\w./*?@+-]+")
 _REDIRECTED: Final = re.compile(r""">\s*["']?([^\s"';|&>]+)""")
 _SYSTEMCTL: Final = {"enable": "enabled", "disable": "disabled", "mask": "masked", "stop": "stopped"}
@@ -80,7 +87,7 @@ _NOT_A_START: Final = re.compile(r"--?(version|help|validate.*|generate.*|[cvVt]
 
 
 def may_be_configuration(path: str) -> bool:
-    return bool(_CONFIGURATION.fullmatch(path) or kind_by_name(path) or path.endswith("/pool_passwd"))
+    return bool(_CONFIGURATION.fullmatch(path) or kind_by_name(path) or path.endswith(PGPOOL_FILES))
 
 
 def changes_settings(event: PlaybookEvent) -> bool:
@@ -90,12 +97,32 @@ def changes_settings(event: PlaybookEvent) -> bool:
     return bool(_CHANGES_SETTINGS.search(code_of(event.text)))
 
 
+def server_settings(event: PlaybookEvent) -> list[str]:
+    """Return the lines of postgresql.conf that match what a task sets with ``ALTER SYSTEM``."""
+    if event.kind == "module" and event.names[0] in _SETTING_MODULES:
+        arguments = json.loads(event.text)
+        name, value = arguments.get("name") or arguments.get("param"), arguments.get("value")
+        if value in (None, "default", "_RESET") or "{{" in f"{name}{value}":
+            return []
+        quoted = str(value).replace("'", "''")
+        return [f"{name} = '{quoted}'\n"]
+    if event.kind not in ("command", "module") or not changes_settings(event):
+        return []
+    found = _ALTER_SYSTEM.findall(code_of(event.text))
+    return [
+        f"{name} = {value}\n" for name, value in found if value.lower() != "default" and "{{" not in value
+    ]
+
+
 def changed_paths(event: PlaybookEvent, existing: Collection[str]) -> set[str]:
     """Return the paths that a task may change: a host's existing files, and configuration files that it lacks."""
     if event.kind == "module":
         words = [] if event.names[0] in _HARMLESS_MODULES or "/" not in event.path else [event.path]
     else:
         words = list(_changed_words(event.text))
+        if _WRITES_POOL_PASSWD.search(event.text):
+            configs = fnmatch.filter(existing, "*/pgpool.conf")
+            words += [posixpath.join(posixpath.dirname(config), "pool_passwd") for config in configs]
     paths = set()
     for word in words:
         pattern = word if word.startswith("/") else f"*/{word.removeprefix('./')}"

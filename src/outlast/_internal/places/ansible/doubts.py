@@ -19,10 +19,15 @@ from outlast._internal.deployment.commands import code_of
 from outlast._internal.deployment.discovery.file_names import kind_by_name
 from outlast._internal.deployment.hosts import HostFile
 from outlast._internal.deployment.stack.used_files import mark_unread_files
-from outlast._internal.places.ansible.commands import changed_paths, changes_settings, may_be_configuration
+from outlast._internal.places.ansible.commands import (
+    PGPOOL_FILES,
+    changed_paths,
+    changes_settings,
+    may_be_configuration,
+)
 from outlast._internal.places.ansible.guest.journal import CONTROLLER, UNKNOWN, PlaybookEvent
-from outlast._internal.places.ansible.hosts import RenderedHosts, program_of
-from outlast._internal.places.ansible.messages import first_error
+from outlast._internal.places.ansible.hosts import TLS_SUFFIXES, RenderedHosts, program_of
+from outlast._internal.places.ansible.messages import first_error, hint_for_plugin
 from outlast._internal.places.ansible.sealed_run import COLLECT_HINT, PlaybookRun
 
 _MARKER: Final = re.compile(rf"(?i){UNKNOWN}(\w+)")
@@ -31,6 +36,7 @@ _STARTS_EMPTY: Final = re.compile(
     r"/etc/(hosts|environment|default/locale|profile.*|sysctl.*|postgresql-common/.*)|.*/\.[^/]*"
 )
 """The files whose packaged content does not matter to a cluster."""
+_GENERATES_KEYS: Final = re.compile("openssl|cfssl|x509|certbot|easyrsa")
 _OF_ACCOUNTS: Final = re.compile(r".*/\.(bashrc|bash_profile|profile|psqlrc|vimrc)|/etc/profile.*")
 
 
@@ -40,6 +46,7 @@ class Doubts:
     def __init__(self, run: PlaybookRun, hosts: RenderedHosts) -> None:
         self._run, self._hosts = run, hosts.by_inventory_name
         self._stack = hosts.stack
+        self._altering_tasks = hosts.altering_tasks
         self._by_file: dict[tuple[str, str], list[PlaybookEvent]] = {}
         self._general: list[PlaybookEvent] = []
         described = {event.host for event in run.of_kind("host")}
@@ -56,7 +63,8 @@ class Doubts:
             self._by_file[event.host, event.path] = [replace(doubt, path=event.path) for doubt in inherited]
         elif event.kind in ("command", "module"):
             self._general += [event] if changes_settings(event) else []
-            for path in changed_paths(event, self._hosts[event.host].files):
+            written = self._hosts[event.host].files.keys() & self._run.files.get(event.host, {}).keys()
+            for path in changed_paths(event, written):
                 self._by_file.setdefault((event.host, path), []).append(replace(event, path=path))
         elif event.kind in ("packaged", "undefined", "guessed", "failed", "stopped"):
             if event.path.startswith("/"):
@@ -76,7 +84,8 @@ class Doubts:
         for (name, path), doubts in self._by_file.items():
             if doubts and path not in hosts[name].files and may_be_configuration(path):
                 hosts[name].files[path] = HostFile(b"", path)
-                if kind_by_name(path) and not path.startswith(("/tmp/", "/var/tmp/")):
+                is_known = kind_by_name(path) or path.endswith(PGPOOL_FILES)
+                if is_known and not path.startswith(("/tmp/", "/var/tmp/")):
                     read.add((name, path))
             read.update([(name, path)] if UNKNOWN in path else [])
         mark_unread_files(stack)
@@ -111,10 +120,11 @@ class Doubts:
             raise self._question(needed, outputs)
         for event in self._relevant():
             if event.kind == "failed" and event.names == ("template",) and event.path:
+                hint = hint_for_plugin(event.text) or "pass the values that it lacks with -e NAME=VALUE"
                 raise ConfigError(
                     f"Ansible cannot render {event.path} for {event.host}: {first_error(event.text)}",
                     file=event.task,
-                    hint=f"pass the values that it lacks with -e NAME=VALUE; {COLLECT_HINT}",
+                    hint=f"{hint}\n{COLLECT_HINT}",
                 )
 
     def _question(self, needed: dict[str, str], outputs: dict[tuple[str, str], str]) -> ConfigError:
@@ -143,6 +153,11 @@ class Doubts:
         differences: dict[tuple[str, ...], LabDifference] = {}
         for event in self._relevant():
             if description := _describe(event):
+                if event.task in self._altering_tasks and changes_settings(event):
+                    description = (
+                        description[0],
+                        "the lab only adds what ALTER SYSTEM sets to postgresql.conf",
+                    )
                 file, _, line = event.task.rpartition(":")
                 difference = LabDifference(
                     file=file or self._stack.origin,
@@ -151,7 +166,22 @@ class Doubts:
                     lab=description[1],
                 )
                 differences.setdefault((event.task, *description), difference)
-        return list(differences.values())
+        return [*differences.values(), *self._lost_certificates()]
+
+    def _lost_certificates(self) -> list[LabDifference]:
+        """Return a difference if a certificate or a key could not be copied, and no task would have generated it."""
+        if any(
+            _GENERATES_KEYS.search(f"{event.names} {event.text}")
+            for event in self._run.of_kind("command", "module")
+        ):
+            return []
+        for event in self._run.of_kind("failed"):
+            if event.path.endswith(TLS_SUFFIXES) and event.host in self._hosts:
+                texts = (self._hosts[name].text(path) for name, path in self._read if name == event.host)
+                if any(posixpath.dirname(event.path) in text for text in texts):
+                    yours = "a task copies a certificate or a key that the project lacks"
+                    return [LabDifference(file=event.task, yours=yours, lab="the lab makes its own")]
+        return []
 
 
 def _matters_from_outside(event: PlaybookEvent, described: Collection[str]) -> bool:

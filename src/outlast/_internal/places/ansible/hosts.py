@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import re
 from collections.abc import Iterable
+from dataclasses import replace
 from ipaddress import IPv4Interface
 from typing import Final
 
@@ -28,7 +29,11 @@ from outlast._internal.deployment.services import (
     usual_config,
     with_units,
 )
-from outlast._internal.places.ansible.commands import service_changes, started_without_systemd
+from outlast._internal.places.ansible.commands import (
+    server_settings,
+    service_changes,
+    started_without_systemd,
+)
 from outlast._internal.places.ansible.guest.facts import is_address
 from outlast._internal.places.ansible.guest.journal import CONTROLLER, UNKNOWN, PlaybookEvent
 from outlast._internal.places.ansible.guest.packaged import DEBIAN_CLUSTER, packaged_text
@@ -38,8 +43,9 @@ _PRESET: Final = "/etc/systemd/system-preset/50-ansible.preset"
 _NAME: Final = re.compile(r"(?!localhost$)[A-Za-z][A-Za-z0-9_.-]*")
 _DEVICE: Final = re.compile(r"""(?m)(?:^\s*interface:?|\bdev)[ \t]+["']?([A-Za-z0-9][A-Za-z0-9_.-]{0,14})""")
 _TEMPORARY: Final = ("/tmp/", "/var/tmp/")
-_TLS_SUFFIXES: Final = (".crt", ".key", ".pem")
+TLS_SUFFIXES: Final = (".crt", ".key", ".pem")
 _RED_HAT_CLUSTER: Final = re.compile(r"/var/lib/pgsql/(\d+/)?data/(?=\w+\.conf$)")
+_CLONES: Final = re.compile(r"\bstandby +clone\b|\bpg_basebackup\b")
 _FOUNDS_CLUSTER: Final = re.compile(r"\b(primary|master) +register\b")
 
 
@@ -49,6 +55,7 @@ class RenderedHosts:
     Attributes:
         stack: Those that run a part of a cluster, or that such a host names.
         by_inventory_name: The same hosts, by their names in the inventory.
+        altering_tasks: The tasks whose ``ALTER SYSTEM`` was added to a postgresql.conf.
     """
 
     def __init__(self, run: PlaybookRun, playbook: str, inventory: str) -> None:
@@ -66,6 +73,7 @@ class RenderedHosts:
         text = _text_of(self.stack.hosts)
         for name, host in self.by_inventory_name.items():
             self._name(host, described[name], text)
+        self.altering_tasks: set[str] = set()
         self._complete_servers()
         self._choose_devices()
         with contextlib.suppress(ConfigError):  # the review reports a file that cannot be read
@@ -76,7 +84,7 @@ class RenderedHosts:
         host = StackHost(name, [IPv4Interface(f"{described.path}/24")])
         for path, content in self._run.files.get(described.host, {}).items():
             # The lab supplies a certificate or a key that a task would have generated.
-            is_generated = path.endswith(_TLS_SUFFIXES) and UNKNOWN.encode() in content
+            is_generated = path.endswith(TLS_SUFFIXES) and UNKNOWN.encode() in content
             if not path.startswith(_TEMPORARY) and not is_generated:
                 host.files[path] = HostFile(content, f"{name}{path}", content.startswith(b"#!"))
         made = [event.path for event in self._run.of_kind("directory") if event.host == described.host]
@@ -119,7 +127,11 @@ class RenderedHosts:
                 at_boot[unit] = starts[program]
                 yours = "a task starts a service without systemd"
                 lab = "the lab starts it with a package's unit, whose options and restarts may differ"
-                self.stack.differ(self.stack.origin, yours, lab)
+                # Nothing restarts such a repmgrd, here or in the lab, and only its file decides a failover.
+                is_same = (
+                    program == "repmgrd" and not starts[program] and not host.matching("*/repmgr*.conf")[1:]
+                )
+                self.stack.differ(self.stack.origin, yours, lab, decisive=not is_same)
         is_mentioned = "patroni" in (*starts, *map(program_of, (*at_boot, *is_running)))
         units = [path for unit in (*at_boot, *is_running) for path in host.matching(f"*/{unit}.service")]
         is_mentioned |= any("patroni" in host.text(path) for path in units)
@@ -171,6 +183,28 @@ class RenderedHosts:
                         host.files[path] = HostFile(packaged_text(path).encode(), f"{host.name}{path}")
                         lab = "the lab supplies one like that of a new installation"
                         self.stack.differ(self.stack.origin, f"no task writes {path}", lab, decisive=False)
+            self._alter_system(host)
+
+    def _alter_system(self, host: StackHost) -> None:
+        """Add the settings of ``ALTER SYSTEM`` to a host's only server. A clone gets those of the first host."""
+        configs = [path for path in host.matching("*/postgresql.conf") if "/tmpfiles.d/" not in path]
+        if len(configs) != 1:
+            return
+        own: list[PlaybookEvent] = []
+        of_primary: list[PlaybookEvent] = []
+        for event in self._run.of_kind("command", "module"):
+            target = self.by_inventory_name.get(event.host)
+            if target is self.stack.hosts[0]:
+                of_primary.append(event)
+            elif target is host and event.kind == "command" and _CLONES.search(event.text):
+                own = list(of_primary)
+            if target is host:
+                own.append(event)
+        lines = "".join(line for event in own for line in server_settings(event))
+        if lines:
+            file = host.files[configs[0]]
+            host.files[configs[0]] = replace(file, content=file.content + f"\n{lines}".encode())
+            self.altering_tasks.update(event.task for event in own if server_settings(event))
 
     def _supply_store(self) -> None:
         """Add Patroni's DCS, as for loose files, if it is on machines that the playbook does not configure."""

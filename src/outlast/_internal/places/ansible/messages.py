@@ -23,6 +23,15 @@ def first_error(text: str) -> str:
     return hide(line)[:_CHARS_MAX].rstrip(". ")
 
 
+def hint_for_plugin(error: str) -> str:
+    """Return how to get a plugin that an error calls missing, or "" for any other error."""
+    if re.search(r"collection|No (filter|test) named|lookup plugin|netaddr|jmespath", error):
+        return (
+            "install the project's collections; 'pip install ansible netaddr jmespath' brings the usual ones"
+        )
+    return ""
+
+
 def place_of_error(log: str) -> str:
     """Return the file and the line that the first error in Ansible's output names, or ""."""
     place = _PLACE.search(log)

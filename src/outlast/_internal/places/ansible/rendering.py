@@ -24,7 +24,7 @@ from outlast._internal.lab.hosts.state import cache_folder
 from outlast._internal.places.ansible.doubts import Doubts
 from outlast._internal.places.ansible.hosts import RenderedHosts
 from outlast._internal.places.ansible.installation import find_ansible
-from outlast._internal.places.ansible.messages import first_error, place_of_error
+from outlast._internal.places.ansible.messages import first_error, hint_for_plugin, place_of_error
 from outlast._internal.places.ansible.playbook import Playbook
 from outlast._internal.places.ansible.sealed_run import COLLECT_HINT, PlaybookRun, run_playbook
 
@@ -107,15 +107,15 @@ def _require_end(run: PlaybookRun, playbook: Playbook) -> None:
 def _hint_for_stop(reason: str, run: PlaybookRun) -> str:
     if undefined := re.search(r"'(\w+)' is undefined", reason):
         return f"add -e {undefined[1]}=VALUE"
-    if re.search(r"collection|No (filter|test) named|lookup plugin", reason):
-        return "install the project's collections; the Python package 'ansible' includes the usual ones"
+    if hint := hint_for_plugin(reason):
+        return hint
     if re.search(r"(?i)pars.*inventory|inventory (source|plugin)", reason):
         return (
             "pass an inventory file that lists the hosts, because Ansible has no network here\n"
             "'ansible-inventory --list --yaml' saves a dynamic inventory, but it contacts that inventory's provider"
         )
     if re.search(r"(?i)could not find|no file was found|not found", reason):
-        return f"add the file if it is missing; {_hint_for_system(run)}"
+        return f"if the file is missing, add it, from its example if there is one; {_hint_for_system(run)}"
     return "correct the task, or pass the values that it lacks with -e NAME=VALUE"
 
 

@@ -188,4 +188,4 @@ def _run_module(python_module: str, arguments: Arguments) -> dict[str, Any]:
 
 def _not_installed(python_module: str) -> str:
     name = python_module.removeprefix("ansible_collections.").replace(".plugins.modules", "")
-    return f"{name} is not installed, or cannot run; the Python package 'ansible' includes it"
+    return f"{name} is not installed, or cannot run; 'pip install ansible' brings it"

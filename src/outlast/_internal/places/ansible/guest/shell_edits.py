@@ -57,7 +57,7 @@ def _apply(edit: dict[str, str], files: HostFiles, shell: str) -> None:
         return
     content = _run(shell, edit["program"]) if edit.get("program") else edit["body"].encode()
     if edit["operator"] == ">>" or edit["append"]:
-        with files.open_for_edit(_path(edit), may_create=True).open("ab") as file:
+        with files.open_for_edit(_path(edit)).open("ab") as file:
             file.write(content)
     else:
         files.put({"dest": _path(edit)}, "", content, "")

@@ -71,11 +71,11 @@ def _hand_over(data: Any) -> Any:
     keywords = {key: value for key, value in data.items() if not key.startswith("with_")}
     action, arguments, _ = ModuleArgsParser(keywords).parse(skip_action_validation=True)
     stated = StatedTask(str(action), arguments, bool(data.get("ignore_errors")) or "failed_when" in data)
-    if stated.module in _NATIVE and stated.module != "set_fact":
+    if stated.module in _NATIVE and stated.module not in ("set_fact", *INCLUDES):
         return data
     changed = copy.copy(data)  # the copy keeps the file and the line
     changed["ignore_errors"] = True  # errors are judged by the files that they affect
-    if stated.module == "set_fact":
+    if stated.module in _NATIVE:
         return changed
     for key in data:
         if key not in (*_KEPT_KEYWORDS, "ignore_errors") and not key.startswith("with_"):
