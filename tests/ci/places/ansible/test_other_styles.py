@@ -28,7 +28,7 @@ OLD_TASKS = """\
 def test_a_playbook_for_an_old_ansible_means_what_it_meant_then():
     files = {
         "site.yml": "- include: old.yml word=outer\n",
-        "old.yml": "- {hosts: databases, sudo: yes, roles: [db], vars: {table: {b: 2}}}\n",
+        "old.yml": "- {hosts: databases, sudo: yes, roles: [db], vars: [{table: {b: 2}}]}\n",
         "roles/db/tasks/deploy.yml": DEPLOY + "- copy: content={{ word }} dest=/srv/outer\n",
         "roles/db/tasks/write.yml": "- copy: content={{ word }} dest=/srv/{{ word }}\n",
         "ansible.cfg": "[inventory]\nenable_plugins = gcp_compute\n",

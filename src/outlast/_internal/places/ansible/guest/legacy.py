@@ -43,7 +43,7 @@ def install_legacy_hooks() -> None:
     block.load_list_of_tasks = load_modern_tasks
     load_block = block.Block.preprocess_data
     block.Block.preprocess_data = lambda own, data: load_block(
-        own, without_removed_keywords(data) if isinstance(data, dict) and "block" in data else data
+        own, with_modern_keywords(data) if isinstance(data, dict) and "block" in data else data
     )
     constants._ACTION_IMPORT_PLAYBOOK = (*constants._ACTION_IMPORT_PLAYBOOK, *_INCLUDE)
     PlaybookInclude.preprocess_data = lambda include, data: load_include(
@@ -51,20 +51,23 @@ def install_legacy_hooks() -> None:
     )
 
 
-def without_removed_keywords(data: Any) -> Any:
-    """Return a copy of a play, a block or a task without keywords such as ``sudo``, which change no file's content."""
+def with_modern_keywords(data: Any) -> Any:
+    """Return a copy of a play, a block or a task without keywords such as ``sudo``, and with ``vars`` as a mapping."""
     changed = copy.copy(data)  # the copy keeps the file and the line
     for key in data:
         if _REMOVED_KEYWORD.fullmatch(str(key)):
             record(PlaybookEvent("legacy", text=str(key)))
             del changed[key]
+    if isinstance(data.get("vars"), list):
+        record(PlaybookEvent("legacy", text="a list as vars"))
+        changed["vars"] = {name: value for entry in data["vars"] for name, value in entry.items()}
     return changed
 
 
 def _modern_task(data: Any) -> Any:
     if not isinstance(data, dict):
         return data
-    changed = without_removed_keywords(data)
+    changed = with_modern_keywords(data)
     stated = next((data[key] for key in _INCLUDE if key in data), None)
     if stated is not None:
         has_loop = any(key == "loop" or key.startswith("with_") for key in data)

@@ -11,7 +11,7 @@ from ansible.playbook.play import Play
 from ansible.playbook.task import Task
 
 from .journal import CONTROLLER
-from .legacy import without_removed_keywords
+from .legacy import with_modern_keywords
 
 ACTION: Final = "outlast_stand_in"
 FACTS: Final = "outlast_facts"
@@ -89,7 +89,7 @@ def _hand_over(data: Any) -> Any:
 
 def _without_interaction(data: Any) -> Any:
     """Return a play that makes up its facts, and asks no questions. A question without a default sets no variable."""
-    changed = without_removed_keywords(data)
+    changed = with_modern_keywords(data)
     changed["gather_facts"] = False
     if changed.get("name") != FACTS:  # for the controller, and for the hosts that add_host has added
         changed["pre_tasks"] = [{FACTS: {}, "tags": ["always"]}, *(changed.get("pre_tasks") or ())]
