@@ -134,13 +134,14 @@ def _render_step(sources: Sequence[Path], repository: RepositoryFiles) -> NextSt
     return NextStep(purpose, f"outlast assess {' '.join(map(argument, sources))} -i {inventory}")
 
 
-def _rank_of_playbook(file: RepositoryFile) -> tuple[bool, ...]:
+def _rank_of_playbook(file: RepositoryFile) -> tuple[int, ...]:
     name = file.path.stem.lower()
     return (
         bool(_OTHER_PLAYBOOK.search(name)),
         name not in _MAIN_NAMES,
         not re.search("deploy|install|setup|cluster", name),
         not file.mentions,
+        -len(file.text),
     )
 
 
