@@ -56,6 +56,8 @@ _CLOUD: Final = re.compile(
 _NOT_DIALLED: Final = re.compile(
     r"\bhost(no)?(ssl|gssenc)?\s+[^\s=]+\s+\S+\s+\d|^\s*(nameserver|smtp_server|router_id)\s|allowlist|\b(src|brd)\s|(?i:password)\W+\S+$"
 )
+_NOT_A_HOST: Final = re.compile(r"""(?i)[\d.]{7,15}/\d+|(?:brd|bcast|broadcast)\w*[= ]['"]?[\d.]{7,15}""")
+"""Matches a network or a broadcast address."""
 _NAMED_HOST: Final = re.compile(
     r"(?:[\s'\"]host=|^\s*backend_hostname\d+\W+|\bhttps?://)([A-Za-z][\w.-]*+)(?![$%{]|\S*@)"
 )
@@ -168,7 +170,7 @@ def _note_references(stack: Stack, host: StackHost, file: HostFile, known: set[s
         if _CLOUD.search(line):
             differ("this line calls a cloud or container API", "the lab has no route to it")
         elif not _NOT_DIALLED.search(line) and not line.lstrip().startswith("Documentation"):
-            for name in ADDRESS.findall(re.sub(r"[\d.]{7,15}/\d+", "", line)) + _NAMED_HOST.findall(line):
+            for name in ADDRESS.findall(_NOT_A_HOST.sub("", line)) + _NAMED_HOST.findall(line):
                 if _is_absent(stack, known, name):
                     differ(f"no host is {name}", NO_ANSWER)
         if (

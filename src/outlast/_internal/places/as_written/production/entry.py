@@ -27,8 +27,11 @@ from outlast._internal.places.as_written.production.settings import script_code,
 
 ANYWHERE: Final = ("", "*", "0.0.0.0", "::", "[::]")
 LOCAL: Final = ("", "localhost", "127.0.0.1", "::1")
-_VIRTUAL: Final = re.compile(r"""(?i)(?:\bVIP\w*=|\bip (?:-4 )?a\w* add )['"]?(\d+(?:\.\d+){3})""")
-"""Matches the address that a script or a command adds to its host."""
+_VIRTUAL: Final = re.compile(
+    r"(?i)(?:\bVIP(?!\w*(?:BRD|BCAST|BROADCAST|GW|GATEWAY))\w*=|\bip (?:-4 )?a\w* add )"
+    r"""['"]?(?!255\.)(\d+(?:\.\d+){3})"""
+)
+"""Matches the address that a script or a command adds to its host, but not its netmask, broadcast or gateway."""
 _PLAIN_NAME: Final = re.compile(
     r"(?!pg_|(postgres|replicator|replication|all|repmgr|pgpool|pgbouncer)$)[a-z][a-z0-9_-]{,62}"
 )

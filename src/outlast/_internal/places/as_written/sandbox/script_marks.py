@@ -90,11 +90,15 @@ class MarkedScript(Documented):
 
 def mark_scripts(host: StackHost) -> list[MarkedScript]:
     """Replace a host's shell scripts with marked copies, and return the originals of those that were replaced."""
+    return _mark(host, list(host.files), host_secrets.secrets_of(host))
+
+
+def _mark(host: StackHost, paths: list[str], secrets: tuple[str, ...]) -> list[MarkedScript]:
     configuration = configuration_text(host, unread_too=True)
     descriptor = _free_descriptor(configuration)
-    secrets = host_secrets.secrets_of(host)
     scripts = []
-    for path, file in host.files.items():
+    for path in paths:
+        file = host.files[path]
         text = file.content.decode(errors="replace")
         if not descriptor or not file.origin or not _is_run_by_shell(path, text, configuration):
             continue
@@ -122,7 +126,7 @@ def traced_statements(host: StackHost, path: str) -> set[int]:
     if not host.origin_of(path):
         return set()
     copy = replace(host, files=dict(host.files), expected={}, changes=[])
-    mark_scripts(copy)
+    _mark(copy, [path], secrets=())
     marked = {int(offset) for offset in _MARKED_OFFSET.findall(copy.text(path))}
     if not marked:
         return set()
