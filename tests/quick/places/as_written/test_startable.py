@@ -8,9 +8,10 @@ from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.deployment.model.patroni import local_config
 from outlast._internal.deployment.services import running
 from outlast._internal.deployment.stack.facts import host_facts, version_of
+from outlast._internal.places.as_written import system
 from outlast._internal.places.as_written.guest.journal import plain_log
 from outlast._internal.places.as_written.production.settings import server_settings
-from outlast._internal.places.as_written.reading.reader import read_stack
+from outlast._internal.places.as_written.reading.reader import describe, read_stack
 from outlast._internal.places.as_written.software import lacking
 from outlast._internal.places.as_written.software.newer_settings import (
     leave_out_foreign_parameters,
@@ -221,6 +222,7 @@ def test_one_command_installs_everything_that_is_missing(read, monkeypatch):
     stack = read({"p.yml": node(), "haproxy.cfg": HAPROXY})
     monkeypatch.setattr(lacking, "locate", lambda name: name != "haproxy")
     monkeypatch.setattr(lacking, "installed", list)
+    monkeypatch.setattr(lacking, "needs_download", lambda *_: True)
     with pytest.raises(UnavailableError, match="outlast install haproxy && outlast install postgresql 14"):
         lacking.require_programs(ClusterSpec(version=14), stack)
 
@@ -270,3 +272,32 @@ def test_the_supplied_passwords_are_where_conninfo_looks_for_them(read):
     conninfo = "host=192.0.2.1 user=keeper passfile=/srv/.pgpass"
     stack = read({"repmgr.conf": f"node_id=1\nnode_name=n1\nconninfo='{conninfo}'\n"})
     assert "*:keeper:" in stack.hosts[0].text("/srv/.pgpass")
+
+
+@pytest.mark.parametrize(
+    ("rules", "login"),
+    [
+        (["repmgr repmgr"], ("repmgr", "repmgr")),
+        (["repmgr repmgr", "all all"], ("appuser", "appdb")),
+        (["all +staff", "all postgres"], ("appuser", "appdb")),
+    ],
+)
+def test_the_default_login_is_one_that_has_a_rule(read, tmp_path, rules, login):
+    hba = "".join(f"host {rule} 192.0.2.0/24 md5\n" for rule in rules)
+    read({"repmgr.conf": repmgr(1, "192.0.2.1"), "pg_hba.conf": hba})
+    document = describe([str(tmp_path)])
+    assert (document["user"], document["database"]) == login
+    (note,) = (own for own in document["differences"] if own["yours"] == "the application")
+    assert not note["decisive"] and login[0] in note["lab"]
+
+
+def test_all_obstacles_are_reported_together(read, tmp_path, monkeypatch):
+    monkeypatch.setattr(lacking, "lacking_programs", lambda *_: ["rsync"])
+    monkeypatch.setattr(system, "is_fetch_allowed", lambda: False)
+    stack = read(
+        {"repmgr.conf": repmgr(1, "192.0.2.1"), "pg_hba.conf": "host repmgr repmgr 192.0.2.0/24 md5\n"}
+    )
+    spec = ClusterSpec(**describe([str(tmp_path)]) | {"user": "appuser"})
+    with pytest.raises(ConfigError, match="admits postgres") as refusal:
+        system._require_no_obstacle(spec, stack)
+    assert "admits appuser" in refusal.value.hint and "lacks rsync" in refusal.value.hint

@@ -6,6 +6,7 @@ import platform
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from ipaddress import IPv4Address
 from itertools import cycle
 from pathlib import Path
@@ -18,7 +19,7 @@ from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.base.config.drill import ENTRY_HOST
 from outlast._internal.base.config.serialise import to_document
 from outlast._internal.base.documents import JSON
-from outlast._internal.base.errors import ConfigError, UnavailableError
+from outlast._internal.base.errors import ConfigError, OutlastError, UnavailableError
 from outlast._internal.base.extras import missing
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.base.timeout_scaling import scaled
@@ -88,7 +89,11 @@ from outlast._internal.places.as_written.section import (
 )
 from outlast._internal.places.as_written.software import programs
 from outlast._internal.places.as_written.software.choice import LabPrograms, provide_patroni
-from outlast._internal.places.as_written.software.lacking import provide_lacking, require_programs
+from outlast._internal.places.as_written.software.lacking import (
+    provide_lacking,
+    require_extension_version,
+    require_programs,
+)
 from outlast._internal.places.as_written.software.patroni_changes import is_usable
 from outlast._internal.places.as_written.software.postgres_features import provide_features, require_features
 from outlast._internal.places.as_written.software.upgrade import patroni_upgrade
@@ -107,6 +112,7 @@ from outlast._internal.places.as_written.startup.obstacles import (
 from outlast._internal.places.as_written.startup.rehearsal import Rehearsal
 from outlast._internal.postgres.builds.clients import lab_build
 from outlast._internal.postgres.builds.extensions import require_extensions, with_extensions
+from outlast._internal.postgres.builds.fetch_consent import is_fetch_allowed
 from outlast._internal.postgres.builds.install import PostgresInstall
 from outlast._internal.postgres.builds.provisioning import provide_postgres
 from outlast._internal.postgres.datasets.load import check_dataset, load_dataset
@@ -239,11 +245,7 @@ class AsWrittenSystem(System[StackCluster]):
             return spec
         stack = stack_of(spec)
         require_current_repmgr(stack)
-        require_dcs(stack)
-        require_reachable_nodes(stack)
-        require_superuser_rule(stack)
-        require_client_rule(stack, spec.user, spec.database)
-        require_backends(stack, facts_of(spec)["entry"])
+        _require_no_obstacle(spec, stack)
         spec = with_extensions(spec, places := check_data(spec))
         await provide_lacking(spec, stack, progress)
         if not self.needs_own_build(spec):
@@ -449,6 +451,37 @@ class AsWrittenSystem(System[StackCluster]):
         await load_data(cluster, progress)
         await add_named_roles_and_slots(cluster)
         await match_observed_catalog(cluster, stack_of(cluster.spec))
+
+
+def _require_no_obstacle(spec: ClusterSpec, stack: Stack) -> None:
+    """Raise ConfigError if the files cannot start. Its hint lists all other obstacles, and the lacking programs."""
+    checks = (
+        partial(require_dcs, stack),
+        partial(require_reachable_nodes, stack),
+        partial(require_superuser_rule, stack),
+        partial(require_client_rule, stack, spec.user, spec.database),
+        partial(require_backends, stack, facts_of(spec)["entry"]),
+    )
+    errors: list[OutlastError] = []
+    for check in checks:
+        try:
+            check()
+        except ConfigError as error:
+            errors.append(error)
+    if not errors:
+        return
+    try:
+        if not is_fetch_allowed():
+            require_programs(spec, stack)
+        require_extension_version(spec, stack)
+    except UnavailableError as error:
+        errors.append(error)
+    first, *others = errors
+    lines = [first.hint]
+    for other in others:
+        lines.append(f"also: {other}; {other.hint}" if other.hint else f"also: {other}")
+    first.hint = "\n".join(filter(None, lines))
+    raise first
 
 
 def _ignore(_step: str) -> None:

@@ -24,10 +24,10 @@ from outlast._internal.deployment.stack.clusters import find_clusters
 from outlast._internal.deployment.stack.first_boot import supply_first_boots
 from outlast._internal.deployment.stack.formation_checks import require_whole_formation
 from outlast._internal.deployment.stack.patches import patched
-from outlast._internal.deployment.stack.used_files import mark_unread_files
 from outlast._internal.places.as_written.differences.etcd_members import start_as_new
 from outlast._internal.places.as_written.differences.gaps import note_gaps
 from outlast._internal.places.as_written.differences.lone_gaps import lab_gaps
+from outlast._internal.places.as_written.differences.reachable_scripts import mark_unreachable_files
 from outlast._internal.places.as_written.differences.side_services import leave_out_side_services
 from outlast._internal.places.as_written.differences.unit_differences import note_units
 from outlast._internal.places.as_written.production import observed
@@ -47,6 +47,7 @@ from outlast._internal.places.as_written.reading.known_stacks import KnownStack,
 from outlast._internal.places.as_written.sandbox.gap_evidence import ALL_PATHS, gaps_on, note_of
 from outlast._internal.places.as_written.sandbox.patroni_files import hold_back
 from outlast._internal.places.as_written.section import ROUTE, SYSTEM, MonitorFacts, StackFacts, facts_of
+from outlast._internal.places.as_written.startup.obstacles import admitted_login
 from outlast._internal.review.files.observed import unobserved
 from outlast._internal.review.next_steps import naming_next_steps
 
@@ -118,7 +119,7 @@ def read_stack(
     for host in stack.hosts:
         host.record_files()
     leave_out_side_services(stack)
-    mark_unread_files(stack)
+    mark_unreachable_files(stack)
     observed.withhold_programs(stack)
     note_gaps(stack)
     stack.gaps += lab_gaps(stack)
@@ -260,6 +261,21 @@ def _read(paths: Sequence[str], patch: Mapping[str, str] | None, cluster: str | 
     return known
 
 
+def _choose_login(stack: Stack) -> tuple[str, str, str]:
+    """Return the clients' default role, database and pooler's alias, and record that choice."""
+    user, database, alias = application(stack)
+    lab = f"the lab adds the role {user} and the database {database}"
+    if login := admitted_login(stack, user, database):
+        lab = (
+            f"no pg_hba rule admits {user} to {database}, so the clients log in to {login.database} as "
+            f"{login.user}, unless you set user and database"
+        )
+        user, database = login
+        alias = database
+    stack.differ(stack.origin, "the application", lab, decisive=False)
+    return user, database, alias
+
+
 def _document(
     stack: Stack, paths: Sequence[str], patch: Mapping[str, str] | None, cluster: str | None
 ) -> dict[str, Any]:
@@ -268,13 +284,8 @@ def _document(
     deployment = Deployment.of(stack)
     nodes = [name for name, host in hosts.items() if host["port"] and name not in deployment.witness_hosts]
     stores = facts.dcs_members(stack)
-    delays, (user, database, alias) = list(facts.delays(stack)), application(stack)
-    stack.differ(
-        stack.origin,
-        "the application",
-        f"the lab adds the role {user} and the database {database}",
-        decisive=False,
-    )
+    delays = list(facts.delays(stack))
+    user, database, alias = _choose_login(stack)
     section = StackFacts(
         files=[str(Path(path).absolute()) for path in paths],
         patch=dict(patch or {}),

@@ -56,18 +56,20 @@ def require_programs(spec: ClusterSpec, stack: Stack) -> None:
     if {"consul", f"postgresql {spec.version}"} & set(lacking) and (extra := extras.missing("fetch")):
         steps.insert(0, str(extra.hint))
     hint = "to fetch programs when a run needs them, add --fetch"
-    if (
-        (extension := manager_extension(stack))
-        and extension.name not in lacking
-        and "postgres" not in spec.bin
-    ):
-        try:
-            postgres_for(stack, spec.version)
-        except UnavailableError as error:
-            hint += f". Also, {error.message}"
+    try:
+        require_extension_version(spec, stack)
+    except UnavailableError as error:
+        hint += f". Also, {error.message}"
     if f"postgresql {spec.version}" in lacking and any(build.major == spec.version for build in installed()):
         hint += f". The installed PostgreSQL {spec.version} lacks a library in shared_preload_libraries"
     raise UnavailableError(f"this machine lacks {', '.join(lacking)}; run: {' && '.join(steps)}", hint=hint)
+
+
+def require_extension_version(spec: ClusterSpec, stack: Stack) -> None:
+    """Raise UnavailableError if this machine has the manager's extension, but not for a PostgreSQL that fits."""
+    extension = manager_extension(stack)
+    if extension and extension.bin_directories() and "postgres" not in spec.bin:
+        postgres_for(stack, spec.version)
 
 
 def lacking_programs(spec: ClusterSpec, stack: Stack) -> list[str]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from shlex import quote
+from typing import Final, NamedTuple
 
 from psycopg.conninfo import conninfo_to_dict
 
@@ -21,6 +22,19 @@ from outlast._internal.deployment.services import SERVER_OWNERS, SERVERS, HostSe
 from outlast._internal.places.as_written.production.entry import listeners_of, virtual_addresses
 from outlast._internal.places.as_written.production.formation import admits_only_superuser
 from outlast._internal.places.as_written.startup.file_checks import may_change_before_start
+
+_USABLE_NAME: Final = re.compile(
+    r"(?!pg_|(replication|same(user|role|group)|template[01]|public|none)$)[a-z][a-z0-9_]{,62}"
+)
+"""Matches "all", and the names in a pg_hba rule that a lab can give to the clients' role or database."""
+_RESERVED_ROLES: Final = ("postgres", "replicator")
+
+
+class AdmittedLogin(NamedTuple):
+    """A role and a database for which pg_hba has a rule."""
+
+    user: str
+    database: str
 
 
 def require_current_repmgr(stack: Stack) -> None:
@@ -150,21 +164,41 @@ def require_backends(stack: Stack, entry: str) -> None:
         )
 
 
-def require_client_rule(stack: Stack, user: str, database: str) -> None:
-    """Raise ConfigError if no pg_hba rule of the first node can admit the clients, directly or through a proxy."""
-    first, proxies = (
-        running(stack, *SERVERS)[0],
-        [listener.service for listener in listeners_of(stack)],
-    )
+def admitted_login(stack: Stack, user: str, database: str) -> AdmittedLogin | None:
+    """Return another login that has a pg_hba rule. Return None if the given login may have one, or no other has."""
+    _, rules = _rules_refusing(stack, user, database) or ("", [])
+    logins = [
+        AdmittedLogin(user if role == "all" else role, database if name == "all" else name)
+        for rule in rules
+        for role in rule.users
+        for name in rule.databases
+        if _USABLE_NAME.fullmatch(role) and _USABLE_NAME.fullmatch(name) and role not in _RESERVED_ROLES
+    ]
+    # The other roles that pg_hba names may be superusers, which are less like an application.
+    return min(logins, key=lambda login: (login.user != user, login.database != database), default=None)
+
+
+def _rules_refusing(stack: Stack, user: str, database: str) -> tuple[str, list[HbaRule]] | None:
+    """Return the first node's pg_hba file and its rules for clients, if it is certain that none admits a login."""
+    first = running(stack, *SERVERS)[0]
+    proxies = [listener.service for listener in listeners_of(stack)]
     # A pooler may log in as another role, and a local proxy may use the loopback address.
     is_indirect = any(proxy.program == "pgbouncer" or proxy.host is first.host for proxy in proxies)
     file, rules = _known_rules(stack, first)
     if is_indirect or not rules or admits_only_superuser(stack):
-        return
+        return None
     rules = [rule for rule in rules if not rule.is_local]
     rules = [rule for rule in rules if rule.method in PASSWORD_METHODS and rule.databases != [REPLICATION]]
     if any(rule.covers_login(database, user) is not False for rule in rules):
+        return None
+    return file, rules
+
+
+def require_client_rule(stack: Stack, user: str, database: str) -> None:
+    """Raise ConfigError if no pg_hba rule of the first node can admit the clients, directly or through a proxy."""
+    if not (refusing := _rules_refusing(stack, user, database)):
         return
+    file, rules = refusing
     hint = "add a rule for your application's hosts"
     if rules:
         login = {"user": rules[0].users[0], "database": rules[0].databases[0]}
