@@ -60,3 +60,23 @@ def test_the_users_that_a_dockerfile_adds_are_found(tmp_path):
         "RUN useradd --password secret -c 'the operator' --shell=/bin/sh ops\n"
     )
     assert read_stage({"folder": str(tmp_path)}).added_users == ["pool", "pooler", "ops"]
+
+
+@pytest.mark.parametrize(
+    ("yours", "cause"),
+    [
+        ("this task may change /etc/pgpool/pcp.conf", StartCause.FILES),
+        ("a task changes the patroni.yml of a package", StartCause.FILES),
+        ("this task may change /etc/pgpool/pgpool.conf", StartCause.UNCLEAR),
+        ("this task may change /etc/pgpool", StartCause.UNCLEAR),
+        ("/opt/render.sh is missing", StartCause.UNCLEAR),
+        ("there is no .env", StartCause.UNCLEAR),
+    ],
+)
+def test_a_difference_in_another_file_cannot_explain_a_rejected_setting(yours, cause):
+    error = RejectedFilesError(
+        "pgpool failed on db1 with prod/db1/etc/pgpool/pgpool.conf:\n"
+        "    FATAL:  invalid configuration, failover_when_quorum_exists is not allowed in native replication mode"
+    )
+    difference = LabDifference(file="main.yml", yours=yours, lab="the lab does not run it")
+    assert blame_start(error, read_stack(["prod"]), [difference]).cause is cause

@@ -8,6 +8,7 @@ from types import SimpleNamespace
 import pytest
 from lab_ssh import EXAMPLE
 from many_entries import edit, spec_of
+from tests.quick.places.as_written.test_startable import POOL, SERVERS
 
 from outlast._internal.places.as_written.reading.reader import read_stack
 from outlast._internal.places.as_written.running.met_differences import MetDifferences
@@ -211,3 +212,35 @@ def test_a_statement_that_exits_with_127_shows_the_missing_program(
     met = MetDifferences(cluster)
     assert [difference.yours for difference in met._missing_commands] == missing
     assert bool(met.gap()) == excuses
+
+
+def test_a_netmask_and_a_broadcast_address_are_neither_hosts_nor_virtual_addresses(prod):
+    edit(prod, f"db?{HOOK}", "set -e", "VIPBRD=198.51.100.255\nVIPNETMASK=255.255.0.0\nset -e")
+    assert listed(prod) == set()
+    edit(prod, f"db?{HOOK}", "VIPBRD=198.51.100.255", "VIP2=198.51.100.9")
+    assert "db1 may take 198.51.100.9, which is outside its subnet" in listed(prod)
+
+
+@pytest.mark.parametrize(
+    ("line", "is_listed"),
+    [
+        ("mkdir -p /etc/patroni/tools", False),
+        ("mkdir -p /etc/patroni/tools; ls /etc/patroni/tools", True),
+        ("/etc/patroni/tools/a.sh", True),
+    ],
+)
+def test_the_gap_of_a_script_counts_only_if_a_service_can_reach_the_script(prod, line, is_listed):
+    (prod / "db1/etc/patroni/tools").mkdir(parents=True)
+    (prod / "db1/etc/patroni/tools/a.sh").write_text("#!/bin/sh\ndocker ps\n")
+    edit(prod, "db1/**/patroni.yml", "restapi:", "notes:\n  - an item\nrestapi:")
+    edit(prod, f"db1{HOOK}", "set -e", f"{line}\nset -e")
+    assert listed(prod) == ({"this line calls a cloud or container API"} if is_listed else set())
+
+
+def test_the_setup_of_a_started_cluster_excuses_a_failure_only_if_a_program_missed_something(tmp_path):
+    (tmp_path / "compose.yml").write_text(SERVERS)
+    (tmp_path / "pgpool.conf").write_text(POOL)
+    (gap,) = gaps(tmp_path)
+    assert gap.difference.decisive
+    assert verdict(gap, NO_FAILOVER, pgpool="ERROR: connection timed out") == "fail"
+    assert verdict(gap, NO_FAILOVER, pgpool="Permission denied (publickey)") == "unknown"

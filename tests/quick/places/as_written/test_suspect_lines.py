@@ -336,3 +336,21 @@ def test_the_only_peers_identity_is_not_a_suspect(plant):
     shutil.rmtree(directory / "db3")
     named = [line.text for found in hypotheses(directory, program="repmgrd") for line in found.lines]
     assert not [text for text in named if text.startswith("node_id")]
+
+
+def test_neither_identity_nor_data_directory_explains_a_second_primary(plant):
+    directory = plant("repmgr", ("db2/**/repmgr.conf", "data_directory", "data_directory='/srv/own' #"))
+    warned = frozenset(
+        (str(file), line) for file in directory.glob("db2/**/repmgr.conf") for line in range(20)
+    )
+    found = hypotheses(directory, observed="db2 runs as a second primary", warned_lines=warned)
+    named = [line.text for each in found for line in each.lines]
+    assert not [text for text in named if text.startswith(("data_directory", "conninfo", "node_"))]
+
+
+@pytest.mark.parametrize(("observed", "is_named"), [("", True), ("db2 runs as a second primary", False)])
+def test_a_servers_odd_setting_does_not_explain_a_second_primary(plant, observed, is_named):
+    directory = plant("repmgr")
+    (file,) = directory.glob(SERVER)
+    file.write_text(file.read_text() + "lc_monetary = 'C'\n")
+    assert [found.is_named for found in hypotheses(directory, observed=observed)] == [is_named]

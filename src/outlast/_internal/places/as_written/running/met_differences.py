@@ -58,7 +58,7 @@ class MetDifferences:
     def gap(self) -> JSON:
         """Return the note ``LAB_GAP`` for the gaps that the run has met and the user has not accepted."""
         gaps = gap_evidence.load(self._cluster.lab.folder)
-        logs = self._logs_by_program() if any(gap.hook or gap.host for gap in gaps) else {}
+        logs = self._logs_by_program() if any(gap.hook or gap.host or gap.is_setup for gap in gaps) else {}
         met = [(gap.difference, gap.paths_met(self._calls, logs)) for gap in gaps]
         for missing in self._missing_commands:
             if not self._is_mistake_of_one_host(missing):

@@ -35,6 +35,13 @@ _PROXIES: Final = frozenset(ROUTING_PROGRAMS) - {"pgpool"}
 _COMPLAINT: Final = re.compile(
     r"(?i)fail|error|warn|fatal|cannot|could not|unable|refused|timed? ?out|unreachable|no route|not known"
 )
+_SETS_UP_SERVERS: Final = "set up the servers"
+"""The end of ``LabDifference.yours`` for the steps that build the cluster, which the lab replaces with its own."""
+_NOT_SET_UP: Final = re.compile(
+    r"(?i)command not found|: not found|no such file|does not exist|permission denied|authentication failed"
+    r"|no password supplied|no pg_hba\.conf entry|host key verification"
+)
+"""Matches the complaints about a program, a file, a role or a right that a step of the setup may have supplied."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,6 +53,8 @@ class LabGap(Documented):
         scripts: Where the hosts have the traced script that needs it, if one does.
         hook: The name of the missing program, if a setting calls it. Whatever tries to run it logs that name.
         host: The name or address of the absent host, if the gap is one.
+        is_setup: Whether the gap is in how the servers were set up. A cluster that has started is past it, unless a
+            program misses something later.
     """
 
     difference: LabDifference
@@ -53,6 +62,7 @@ class LabGap(Documented):
     scripts: tuple[str, ...] = ()
     hook: str = ""
     host: str = ""
+    is_setup: bool = False
 
     def paths_met(self, calls: Sequence[TracedCall], logs: Mapping[str, str]) -> Collection[FailurePath]:
         """Return the paths on which a run has met the gap. `logs` has the text of all hosts, by program."""
@@ -62,7 +72,8 @@ class LabGap(Documented):
             return ALL_PATHS
         paths = set(self.paths)
         for program, text in logs.items():
-            if self.host and self._complains_of_host(text):
+            is_missed = self.is_setup and _NOT_SET_UP.search(text)
+            if is_missed or (self.host and self._complains_of_host(text)):
                 paths.update(("routing",) if program in _PROXIES else ("failover", "fencing", "rejoin"))
         return paths
 
@@ -108,6 +119,8 @@ def gaps_on(stack: Stack, *paths: FailurePath) -> list[LabDifference]:
 
 
 def _gap_of(stack: Stack, difference: LabDifference, traced: Mapping[str, Collection[str]]) -> LabGap:
+    if difference.yours.endswith(_SETS_UP_SERVERS):
+        return LabGap(difference, is_setup=True)
     copies = _copies_of(stack, difference.file)
     absent = difference.yours.rpartition(" ")[2] if difference.lab == NO_ANSWER else ""
     if not copies:

@@ -49,6 +49,9 @@ _TIMER: Final = re.compile(
     r"timeout|interval|inter$|_int$|ttl|delay|wait|retr(y|ies)|period|attempts|time$|sec$|fall$|rise$"
 )
 _LONG_TIME: Final = re.compile(r"\b(?:[3-9]\d|\d{3,})(?!\d|ms)|\d{5}ms|\d ?(?:m|min|h|d)\b|infinity")
+_DIRECTORY: Final = re.compile(r"dir(ectory)?$|pgdata|tablespace")
+_SECOND_PRIMARY: Final = "as a second primary"
+_SERVER_FILES: Final = ("/postgresql.conf", "/pg_hba.conf", "/pg_ident.conf")
 
 
 _known: dict[tuple[str, ...], FileSuspects] = {}
@@ -137,8 +140,14 @@ def _form_hypothesis(candidate: CandidateEdit, scale: EvidenceScale, clues: Clue
     is_quoted = scale.weigh_evidence(candidate) >= TELLING
     is_odd = candidate.is_odd
     refusal = refusal_reason(candidate)
-    if refusal == IS_IDENTITY and len(candidate.peers) == 1 and not is_quoted:
-        return None  # two hosts must differ in it
+    if refusal == IS_IDENTITY and not _is_odd_directory(candidate, clues):
+        return None  # hosts may differ in it, and the logs quote it whatever has failed
+    if (
+        _SECOND_PRIMARY in clues.observed
+        and not is_odd
+        and any(line.name == "conninfo" for line in first.old)
+    ):
+        return None  # it only says where the node is
     if not is_odd and not is_quoted and (refusal or not _is_worth_a_guess(candidate, scale, clues)):
         return None
     if not is_odd and _is_timer(first) and not (clues.has_waited or is_quoted):
@@ -149,7 +158,9 @@ def _form_hypothesis(candidate: CandidateEdit, scale: EvidenceScale, clues: Clue
     edits = sorted(candidate.edits, key=lambda edit: edit.file.host not in clues.hosts[:1])
     if is_odd:
         is_near = first.file.host in clues.hosts or scale.is_of_stuck_program(first.file)
-        is_named = is_quoted or (is_near and not is_inert(candidate))
+        # Only a manager, a unit or a script can make a former primary a standby. No setting of the server does.
+        is_unrelated = _SECOND_PRIMARY in clues.observed and first.file.path.endswith(_SERVER_FILES)
+        is_named = is_quoted or (is_near and not is_inert(candidate) and not is_unrelated)
     elif candidate.source is EditSource.NEAR_MISS:
         is_named = True
     elif clues.script_lines:
@@ -166,6 +177,12 @@ def _form_hypothesis(candidate: CandidateEdit, scale: EvidenceScale, clues: Clue
         batch=_choose_batch(candidate, is_quoted=is_quoted),
         refusal=refusal or "",
     )
+
+
+def _is_odd_directory(candidate: CandidateEdit, clues: Clues) -> bool:
+    """Return whether one host keeps its data elsewhere than all others. That can break a script or a rejoin."""
+    is_directory = any(map(_DIRECTORY.search, changed_settings(candidate.edits[0])))
+    return is_directory and len(candidate.peers) > 1 and _SECOND_PRIMARY not in clues.observed
 
 
 def _may_need_another_value(candidate: CandidateEdit) -> bool:
