@@ -379,3 +379,14 @@ def test_an_ignored_synchronous_variable_is_a_warning_about_sync(tmp_path: Path)
     service = "{image: patroni, environment: [PATRONI_SCOPE=shop, PATRONI_SYNCHRONOUS_MODE=true]}"
     found = project(tmp_path, pair(service))
     assert {warning.about_sync for warning in found.warnings if "does not read it" in warning.text} == {True}
+
+
+@pytest.mark.parametrize(
+    ("script", "is_decisive"), [("pg_dump -h one > /out", False), ("psql -h one -f /x", True)]
+)
+def test_a_client_can_change_the_result_only_if_it_can_reconfigure_the_cluster(
+    tmp_path: Path, script: str, is_decisive: bool
+) -> None:
+    job = "  backup: {image: 'postgres:16', command: sh /job.sh, volumes: ['./job.sh:/job.sh']}\n"
+    spec = project(tmp_path, PRIMARY + STANDBY + job, {"job.sh": script}).spec
+    assert any(item.decisive and "services.backup" in item.yours for item in spec.differences) is is_decisive

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
@@ -238,7 +239,10 @@ def _refusal(
 def _steps(found: Sequence[Unreviewable], is_workable: IsWorkable | None) -> str:
     first, others = found[0], [item for item in found[1:_STEPS_MAX] if item.is_deployment]
     deployed = as_deployed_step(first.kind, first.file, is_workable)
-    lines = [str(deployed), f"or, {first.next_step}"] if deployed else [str(first.next_step)]
+    steps = [deployed, first.next_step] if deployed else [first.next_step]
+    if first.kind == "compose" and not (shutil.which("docker") or shutil.which("podman")):
+        steps.sort(key=lambda step: "--compose" in step.command or step.command.startswith("docker "))
+    lines = [str(steps[0]), *(f"or, {step}" for step in steps[1:])]
     for item in others:
         lead = "or," if item.file == first.file else f"for {item.summary} ({item.file}),"
         lines.append(f"{lead} {item.next_step}")

@@ -63,12 +63,13 @@ def find_loose_clusters(listing: FileListing) -> tuple[list[LooseCluster], Loose
     found = _without_link_targets(recognise_files(listing.loose, listing.skipped), listing)
     for file in verbatim_files(found):
         file.is_template = False
+    embedded = _accept_rendered(found, listing.loose)
     listing.unreadable = {file.path: file.problem for file in found if file.problem and not file.is_template}
     twins = _unused_twins(found)
     found = [file for file in found if file.path not in twins]
     found, listed = _with_fragments(found, [file for file in listing.loose if file.path not in twins])
     usable = [file for file in found if file.kind and not file.is_template]
-    managers = _each_once([file for file in usable if _is_manager(file)])
+    managers = _each_once([file for file in usable if _is_manager(file)]) + embedded
     projects = _read_projects(
         [file for file in usable if file.kind == "compose" and not file.problem], managers
     )
@@ -104,13 +105,29 @@ def find_loose_clusters(listing: FileListing) -> tuple[list[LooseCluster], Loose
     return clusters, replace(_strays(unowned, clusters), unread=unread)
 
 
+def _accept_rendered(found: Sequence[FoundFile], listed: Sequence[ListedFile]) -> list[FoundFile]:
+    """Unmark the templates that a container renders for Patroni, and return the here-documents that do the same."""
+    projects = [file for file in found if file.kind == "compose" and not (file.problem or file.is_template)]
+    if not projects or not any("patroni" in file.code.lower() or file.kind == "patroni" for file in found):
+        return []
+    # Imported here, because the module is slow to load.
+    from outlast._internal.deployment.discovery.compose import rendered_files
+
+    templates = [file for file in found if file.is_template and not file.problem]
+    files = [file for project in projects for file in rendered_files(project, templates, listed)]
+    for file in files:
+        file.is_template = False
+    return list({(file.path, file.text): file for file in files if file.is_embedded}.values())
+
+
 def _unread(files: Sequence[FoundFile], projects: Projects) -> dict[str, str]:
     """Return the files that no program reads, each with the reason, unless the user named them."""
     services = [service for project in projects.values() for service in project]
     reasons = {path: reason for service in reversed(services) for path, reason in service.unread.items()}
     reasons |= dict.fromkeys(_blank_forms(files), "it is a template for the files beside it")
     reasons = (
-        dict.fromkeys(_not_given(files, projects), "no container of the cluster is given this file")
+        dict.fromkeys(_unfilled(files), "it has placeholders, and no service reads it")
+        | dict.fromkeys(_not_given(files, projects), "no container of the cluster is given this file")
         | dict.fromkeys(_never_started(files, projects), NOT_STARTED)
         | reasons
     )
@@ -182,6 +199,24 @@ def _blank_forms(files: Sequence[FoundFile]) -> list[str]:
     forms = {file for file in managers if words_in([file.listed.name]) & {"template", "tmpl", "skeleton"}}
     filled = {(file.kind, file.listed.parts[:-1]) for file in managers if file not in forms}
     return [file.listed.absolute_path for file in forms if (file.kind, file.listed.parts[:-1]) in filled]
+
+
+def _unfilled(files: Sequence[FoundFile]) -> Iterator[str]:
+    """Yield the absolute path of each Patroni file that leaves its node open, if its cluster has complete files.
+
+    A file that is named like the complete ones is kept, because it may be a node's file that was never filled in.
+    """
+    members = [read_member(file, {}) for file in files if file.kind == "patroni"]
+    complete = [
+        member for member in members if member.name and not has_placeholder(member.name + member.endpoint)
+    ]
+    for member in members:
+        if not has_placeholder(member.name):
+            continue
+        nodes = {other.name for other in complete if other.key == member.key}
+        is_sibling = any(other.series == member.series for other in complete)
+        if len(nodes) > 1 and not is_sibling:
+            yield member.file.listed.absolute_path
 
 
 def _with_fragments(
@@ -269,11 +304,13 @@ def _members(managers: Sequence[FoundFile], projects: Projects) -> Iterator[Clus
                 # Several Compose files in one directory may use the same configuration file. Count only the first:
                 # the others are overrides or variants that describe the same containers.
                 if project_of.setdefault((file, compose.listed.parts[:-1]), compose) is compose:
-                    member = read_member(file, service.variables)
+                    rendered = replace(file, text=service.rendered.get(file, file.text))
+                    member = read_member(rendered, service.variables)
                     hosts = member.hosts if file.kind == "pgpool" else member.hosts | service.hosts
                     name = member.name or service.name
                     yield replace(
                         member,
+                        file=file,
                         name=name,
                         hosts=hosts,
                         project=compose.path,
@@ -381,7 +418,7 @@ def _add_damaged_peers(
     For example, ``db3.yml`` next to ``db1.yml`` and ``db2.yml`` is probably a node's damaged file.
     """
     series: dict[str, list[ClusterMember]] = defaultdict(list)
-    for member in cluster.members:
+    for member in (member for member in cluster.members if not member.file.is_embedded):
         series[without_numbers(member.file.listed.parts)].append(member)
         series[without_numbers(member.directory)].append(member)
     sizes = {len(member.file.listed.name) for member in cluster.members}

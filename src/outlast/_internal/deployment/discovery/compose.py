@@ -6,12 +6,13 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import product
 from pathlib import Path, PurePosixPath
 from typing import Final
 
-from outlast._internal.base.config.importers.base import is_secret
+from outlast._internal.base.config.importers.base import Source, is_secret
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.compose.compose_files import load_project
 from outlast._internal.deployment.compose.container import Container
@@ -29,6 +30,7 @@ from outlast._internal.deployment.discovery.file_names import without_numbers
 from outlast._internal.deployment.discovery.files import FoundFile
 from outlast._internal.deployment.discovery.kinds import MANAGER_KINDS, STORE_KINDS
 from outlast._internal.deployment.discovery.members import read_member
+from outlast._internal.deployment.discovery.rendered import embedded_files, rendered_texts
 from outlast._internal.deployment.discovery.serving import best_of
 from outlast._internal.deployment.discovery.walk import ListedFile
 from outlast._internal.deployment.formats.settings import FileSetting
@@ -52,6 +54,7 @@ class ComposeService:
         unread: Why the container does not read a file that it is given, by the file's absolute path.
         is_known_server: Whether it runs PostgreSQL from a stock image or a readable Dockerfile, so that its image
             has no file of the user's beyond ``inputs``.
+        rendered: The text that the container's scripts make of each of ``managers`` that they render.
         shared_inputs: What the containers that share a volume with it mount. They may copy that into the volume.
     """
 
@@ -66,6 +69,7 @@ class ComposeService:
     unread: dict[str, str] = field(default_factory=dict)
     is_known_server: bool = False
     shared_inputs: Sequence[str] = ()
+    rendered: dict[FoundFile, str] = field(default_factory=dict)
 
     @property
     def is_plain_server(self) -> bool:
@@ -102,28 +106,64 @@ def read_services(file: FoundFile, managers: Sequence[FoundFile]) -> list[Compos
     if not (named or _PROGRAM.search(file.code) or (below and file.words & {"build", "include", "volumes"})):
         return []
     try:
-        project = load_project([file.source])
-        containers = [
-            Container(name, with_implied_build(Path(file.path), service or {}), project)
-            for name, service in as_mapping(project.model.get("services")).items()
-        ]
-        return [service for member in classify(containers) for service in _service(file, member, managers)]
+        members = classify(_containers(file))
+        return [service for member in members for service in _service(file, member, managers)]
     except ConfigError:  # The error is reported later, when the files are assigned to hosts.
         own = [manager for manager in named if manager in below]
         return [ComposeService("", managers=own)] if own else []
 
 
+def _containers(file: FoundFile) -> list[Container]:
+    project = load_project([file.source])
+    return [
+        Container(name, with_implied_build(Path(file.path), service or {}), project)
+        for name, service in as_mapping(project.model.get("services")).items()
+    ]
+
+
+def rendered_files(
+    compose: FoundFile, templates: Sequence[FoundFile], listed: Sequence[ListedFile]
+) -> list[FoundFile]:
+    """Return the templates and here-documents from which the containers of a project render Patroni's file."""
+    files: list[FoundFile] = []
+    with suppress(ConfigError):  # The error is reported when the project is read.
+        for container in _containers(compose):
+            files += rendered_texts(container, [*templates, *embedded_files(container, listed)])
+    return files
+
+
 def with_implied_build(compose_file: Path, service: Tree) -> Tree:
     """Return the service with an added ``build`` key if its image seems to be built locally.
 
-    An image counts as locally built if its name contains "patroni" but no "/", and a Dockerfile is next to the
-    Compose file.
+    An image counts as locally built if another Compose file of the project builds it. It also does if its name
+    contains "patroni" but no "/", and a Dockerfile is next to the Compose file.
     """
     image = service["image"] if isinstance(service.get("image"), Text) else ""
+    if image and "build" not in service and (build := _build_elsewhere(compose_file, image)):
+        return {Text("build", service["image"].at): build} | service
     is_local = "build" not in service and "/" not in image and "patroni" in image
     if not is_local or not compose_file.with_name("Dockerfile").is_file():
         return service
     return {Text("build", service["image"].at): {"folder": str(compose_file.parent)}} | service
+
+
+def _build_elsewhere(compose_file: Path, image: str) -> Tree:
+    """Return the ``build`` section for an image, if just one Compose file beside or below this one has it."""
+    name = image.removesuffix(":latest")
+    if "patroni" not in name and ("/" in name or STOCK_IMAGE.fullmatch(name.partition(":")[0])):
+        return {}
+    top, builds = compose_file.parent, []
+    for path in (path for depth in ("", "*/", "*/*/") for path in top.glob(f"{depth}*compose*.y*ml")):
+        if not path.is_file() or not path.resolve().is_relative_to(top.resolve()):
+            continue
+        with suppress(ConfigError):
+            source = Source.read(str(path))
+            if name not in source.text or "build" not in source.text:
+                continue
+            for other in map(as_mapping, as_mapping(load_project([source]).model.get("services")).values()):
+                if other.get("build") and other.get("image") in (name, f"{name}:latest"):
+                    builds.append((path, as_mapping(other["build"])))
+    return builds[0][1] if len(builds) == 1 and builds[0][0] != compose_file else {}
 
 
 def _service(file: FoundFile, member: Classified, managers: Sequence[FoundFile]) -> Iterator[ComposeService]:
@@ -140,10 +180,12 @@ def _service(file: FoundFile, member: Classified, managers: Sequence[FoundFile])
     ]
     sources = [os.path.abspath(path) for path in (*mounts, *copies, *configs)]
     unread = _hidden_copies(container) | _ignored_by_spilo(container, managers)
-    runs = [
+    rendered = rendered_texts(container, managers)
+    runs = [manager for manager in rendered if manager.is_embedded] or [
         manager
         for manager in managers
         if member.purpose not in _SUPPORTING
+        and not manager.is_embedded
         and manager.listed.absolute_path not in unread
         and any(_covers(source, manager.listed.absolute_path) for source in sources)
         and (manager.kind in (member.system, member.purpose) or manager.listed.absolute_path in sources)
@@ -175,6 +217,7 @@ def _service(file: FoundFile, member: Classified, managers: Sequence[FoundFile])
         unread=unread,
         is_known_server=member.purpose == SERVER and _has_known_image(container),
         shared_inputs=list(_shared_inputs(container)),
+        rendered=rendered,
     )
 
 

@@ -77,6 +77,7 @@ class FoundFile:
         kind: The file's format; ``setup`` for a script that changes a cluster; or "" for any other file.
         text: The decoded text, or "" if the file was not read.
         problem: Why the file cannot be read, or "".
+        is_embedded: Whether ``text`` is only a here-document of the file, padded to keep its line numbers.
         fragments: Patroni can merge all files of a directory into one configuration. If this is the first file of
             such a directory, these are the other files, in merge order.
     """
@@ -86,6 +87,7 @@ class FoundFile:
     text: str = ""
     problem: str = ""
     is_template: bool = False
+    is_embedded: bool = False
     fragments: tuple[FoundFile, ...] = ()
 
     @property
@@ -210,7 +212,8 @@ def _recognised(listed: ListedFile) -> FoundFile | None:
     file = _decoded(listed, content)
     if is_script or content.startswith(b"#!"):
         file.kind = "setup" if not file.problem and _changes_cluster(file) else ""
-        return file if file.kind or "PATRONI_" in file.code else None
+        may_configure_patroni = "PATRONI_" in file.code or ("<<" in file.code and "restapi:" in file.code)
+        return file if file.kind or may_configure_patroni else None
     kind = kind_of("/".join(listed.parts), file.code)
     if not listed.root or file_names.is_configuration_name(listed.name) or _is_saved_as_text(file, kind):
         file.kind = kind

@@ -21,6 +21,7 @@ from outlast._internal.deployment.loose.files import LooseFile
 from outlast._internal.deployment.loose.site import LooseSite
 
 _SYNCHRONOUS: Final = re.compile(r"(?i)synchronous_(standby_names|replicas)")
+_IDLE: Final = re.compile(r"""(\S*sh -c )?["']?(exec )?(sleep \w+|tail -f /dev/null)["']?""")
 
 
 def is_for_one_machine(node: Container, files: Mapping[str, LooseFile]) -> bool:
@@ -86,12 +87,21 @@ def prepare_servers(site: LooseSite, servers: Sequence[Container]) -> None:
             raise compose.refusal(f"the image or the scripts of {server.name} decide how it replicates")
         if address := next(filter(is_address, sorted(server.hosts)), ""):
             site.stated |= dict.fromkeys(sorted(server.hosts - {address}), address)
+    if all(map(_only_waits, servers)):
+        site.note(compose, "the containers only wait", "the lab starts the servers and sets up replication")
+        return
     site.note(
         compose,
         "the containers' commands and scripts set up the servers",
         "the lab does not run them, and sets up replication itself",
         decisive=True,
     )
+
+
+def _only_waits(server: Container) -> bool:
+    """Return whether neither a container's command nor its Dockerfile sets anything up."""
+    startup = " ".join(word for script in server.startup for word in script.text.split())
+    return not server.build and _IDLE.fullmatch(startup) is not None
 
 
 def require_network_failover(site: LooseSite, pool: Container, servers: Sequence[Container]) -> None:

@@ -17,6 +17,7 @@ from outlast._internal.deployment.compose.container import Container
 from outlast._internal.deployment.compose.images import IMAGE_DIRECTORY, VERSION_IN_PACKAGE, VERSION_IN_TAG
 from outlast._internal.deployment.compose.long_form import Tree, as_list, as_mapping
 from outlast._internal.deployment.compose.purpose import SERVER, Classified, classify
+from outlast._internal.deployment.compose.rendering import StartupRenderer
 from outlast._internal.deployment.compose.variables import read_env_file, real_passwords
 from outlast._internal.deployment.discovery.compose import with_implied_build
 from outlast._internal.deployment.formats.addresses import ADDRESS, DOCKER_DNS
@@ -41,6 +42,8 @@ BUILD_STEPS: Final = "the RUN steps of its Dockerfile"
 _START: Final = "/etc/outlast/container.sh"
 _VARIABLES: Final = "/etc/outlast/container.env"
 _USERS: Final = "/etc/outlast/container.users"
+_PREDICTED: Final = "/etc/outlast/patroni.yml"
+"""Outlast's own copy of a file that the container writes from a here-document. Patroni does not read it."""
 _DATA_VARIABLE: Final = "PATRONI_POSTGRESQL_DATA_DIR"
 _COMMANDS: Final = {
     "patroni": "patroni {}",
@@ -72,6 +75,9 @@ _UNDERSTOOD: Final = re.compile(
 _INTERFERES: Final = re.compile(
     r"keepalived|vip-manager|autoheal|confd|docker\.sock|patronictl|etcdctl|edit-config|(?i:alter system)"
 )
+_PORTS: Final = re.compile(r"(?m)^( +)ports:.*(\n\1[ -].*)*")
+"""Matches a service's published ports, which no other container uses."""
+_PASSWORD: Final = re.compile(r"(?i)(^|_|PG)(PASS(WORD|WD)?|SECRET|TOKEN)$")
 _DOCKER_POOLS: Final = (IPv4Network("172.16.0.0/12"), IPv4Network("192.168.0.0/16"))
 _BITNAMI_ETCD: Final = {
     "ETCD_LISTEN_CLIENT_URLS": "http://0.0.0.0:2379",
@@ -197,21 +203,22 @@ def _project(site: LooseSite, file: LooseFile) -> LoadedProject:
     needed = set(file.find(r"(?<!\$)\$\{?(\w+)\b(?!:?[-+])")) - os.environ.keys()
     supplied = {name: value for name, value in read_env_file(sample, {}).items() if name in needed}
     if supplied:
-        site.note(
-            file, "there is no .env", f"the lab takes {', '.join(supplied)} from {sample.name}", decisive=True
-        )
+        code = "\n".join(_PORTS.sub("", compose.code) for compose in site.of("compose"))
+        used = supplied.keys() & set(re.findall(r"\$\{?(\w+)", code))
+        lab = f"the lab takes {', '.join(supplied)} from {sample.name}"
+        site.note(file, "there is no .env", lab, decisive=not all(map(_PASSWORD.search, used)))
     return load_project([file.source], supplied)
 
 
 def _with_build(site: LooseSite, file: LooseFile, service: Tree) -> Tree:
-    """Return the service, with a ``build`` section added if its image seems to be built locally.
-
-    The added section builds the Dockerfile beside the Compose file.
-    """
+    """Return the service, with a ``build`` section added if its image seems to be built locally."""
     built = with_implied_build(file.path, service)
     if built is not service:
         yours, lab = f"no service builds {service['image']}", "the lab takes this as its Dockerfile"
-        site.stack.differ(str(file.path.with_name("Dockerfile")), yours, lab, decisive=False)
+        build = built["build"]
+        dockerfile = Path(build.get("context") or build["folder"], build.get("dockerfile") or "Dockerfile")
+        _require_inside(site, file, dockerfile)
+        site.stack.differ(os.path.normpath(dockerfile), yours, lab, decisive=False)
     return built
 
 
@@ -248,7 +255,7 @@ def _files(site: LooseSite, container: Container) -> Iterator[tuple[str, LooseFi
         is_directory = (origin, target) in copies and (
             "*" in origin or is_made or IMAGE_DIRECTORY.search(target)
         )
-        for file in site.files:
+        for file in (file for file in site.files if not file.is_embedded):
             path = Path(os.path.abspath(file.path))  # noqa: PTH100
             if str(path) == source or ("*" in source and path.match(source)):
                 yield os.path.normpath(Path(target, path.name) if is_directory else target), file
@@ -380,8 +387,14 @@ class _ContainerHost:
     def place(self) -> None:
         """Give the host the container's files, and a unit that starts and restarts it as Docker would."""
         files = dict(_files(self.site, self.container))
+        renderer = StartupRenderer(self.container, self._variables(), self.host.address)
         for path, file in files.items():
-            self.site.put(self.host, path, self._rendered(file))
+            self.site.put(self.host, path, self._rendered(renderer, path, file))
+        for source, text in renderer.documents():
+            for file in self.site.of(self.program):
+                if file.is_embedded and file.file.text == source.text:
+                    files[_PREDICTED] = file
+                    self.site.put(self.host, _PREDICTED, file.rewritten(text))
         self._note_ignored(files)
         if self.program == "zookeeper":
             return
@@ -391,9 +404,13 @@ class _ContainerHost:
         self._supply_users()
         self._supply_unit(config, self._user(files.get(config)))
 
-    def _rendered(self, file: LooseFile) -> LooseFile:
-        """Return a program's file with its variables filled in, if the container passes it through envsubst."""
-        if file.kind != self.program or not self.container.find(r"\benvsubst\b"):
+    def _rendered(self, renderer: StartupRenderer, path: str, file: LooseFile) -> LooseFile:
+        """Return a program's file with the values that the container's scripts are certain to fill in."""
+        if file.kind != self.program:
+            return file
+        if (text := renderer.template(path, file.file.text)) is not None:
+            return file.rewritten(text)
+        if not self.container.find(r"\benvsubst\b"):
             return file
         # A script may give a variable another value first. The host's own envsubst then fills that in.
         known = {
@@ -482,6 +499,8 @@ class _ContainerHost:
 
         Raises ConfigError if the program needs a file and none was given, or if the image generates the file.
         """
+        if _PREDICTED in files:
+            return _PREDICTED
         container = self.container
         own = [path for path, file in files.items() if file.kind == self.program]
         named = [path for path in own if container.find(re.escape(Path(path).name))]

@@ -53,6 +53,8 @@ class LooseFile:
     """
     fragments: tuple[LooseFile, ...] = ()
     """The other files, in order, if this is the first of a directory that Patroni merges into one configuration."""
+    is_embedded: bool = False
+    """Whether the content is only a here-document of the user's file."""
 
     @property
     def path(self) -> Path:
@@ -181,7 +183,9 @@ def gather(stack: Stack, cluster: LooseCluster, *, for_review: bool = False) -> 
             raise ConfigError(
                 f"the files exceed {BYTES_MAX >> 20} MiB", file=found.path, hint="leave out data and logs"
             )
-        if file := read_file(stack, path, Path(found.listed.root or "/"), for_review=for_review):
+        if found.is_embedded:
+            files.append(LooseFile(HostFile(found.text.encode(), str(path)), found.kind, is_embedded=True))
+        elif file := read_file(stack, path, Path(found.listed.root or "/"), for_review=for_review):
             kind = "" if found.kind in _WITHOUT_FORMAT else found.kind
             files.append(LooseFile(file, kind, may_matter=bool(found.kind)))
     if files:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shlex
 from collections.abc import Iterator, Sequence
@@ -10,6 +11,7 @@ from typing import Final
 from outlast._internal.base.config.importers.base import Source, merged
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.discovery.unreviewable import IsWorkable, NextStep, Unreviewable
+from outlast._internal.deployment.stack.clusters import find_clusters
 from outlast._internal.review.unreviewable.repository import (
     PATRONI,
     RepositoryFile,
@@ -50,11 +52,34 @@ def find_compose(repository: RepositoryFiles, is_workable: IsWorkable | None) ->
             r"\b(PATRONI|SPILO|REPMGR|PGPOOL)_[A-Z]"
         )
         steps = [
+            _checkout_step(project, is_workable),
             translation_step(project.path, is_workable),
             _review_step(project, manager, startup) if manager else None,
         ]
         for step in [step for step in steps if step] or [_attach_step(project)]:
             yield Unreviewable("compose", project.path, summary, step, holds_settings)
+
+
+def _checkout_step(project: RepositoryFile, is_workable: IsWorkable | None) -> NextStep | None:
+    """Suggest assessing the directory above a project, if the project mounts it by its path on another machine.
+
+    Such a mount is recognised by a path below its target that leads to the project's own directory.
+    """
+    directory = project.path.resolve().parent
+    mounts = re.findall(r"""(?m)^[ \t]*-[ \t]*["']?(/[^:\s]+):(/[^:\s"']+)""", project.text)
+    absent = [source for source, target in mounts if f"{target}/{directory.name}/" in project.text]
+    if not absent or os.path.lexists(absent[0]) or not is_workable:
+        return None
+    above = os.path.relpath(directory.parent)
+    try:
+        names = [cluster.name for cluster in find_clusters([above]).whole]
+    except ConfigError:
+        return None
+    for name in names[:TRIALS_MAX]:
+        if is_workable([above], cluster=name):
+            purpose = f"to test the files that it mounts from {absent[0]}, which this machine lacks"
+            return NextStep(purpose, shlex.join(["outlast", "assess", above, "--cluster", name]))
+    return None
 
 
 def _without_labels(project: RepositoryFile) -> RepositoryFile:

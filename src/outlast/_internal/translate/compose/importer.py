@@ -7,6 +7,7 @@ selected from the containers. The ``ContainerReader`` for that cluster's manager
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Collection, Sequence
 from itertools import product
@@ -56,6 +57,11 @@ _PLAIN_CLIENT: Final = re.compile(
     r"(\S*sh -c )?[\"']?(sleep|tail|pgbench|pg_dump\w*|pg_isready) [^;&|`\n]*|(/bin/)?(ba)?sh"
 )
 """Matches the command of a client that cannot reconfigure the cluster, as a setup job can."""
+_MANAGING_TOOLS: Final = (
+    r"psql|pg_(ctl|autoctl|receivewal|recvlogical|restore)|createdb|createuser|patronictl|etcdctl|consul|repmgrd?"
+    r"|pcp_\w+|curl|wget|nc|socat|ssh|docker|podman|iptables|python[\d.]*|perl|ruby|node|java|\S+\.(py|pl|rb|js)"
+)
+"""Matches the programs with which a script can change a cluster."""
 _HARMLESS_KEYS: Final = (
     *(
         "container_name",
@@ -340,12 +346,36 @@ def _note_rest(members: Sequence[Classified], draft: Draft) -> None:
             )
         if container.at not in noted:
             why = _LEFT_OUT.get(member.purpose, "the lab for this cluster does not use it")
-            is_client = member.purpose == JOB and _PLAIN_CLIENT.fullmatch(_command_of(container))
+            is_client = member.purpose == JOB and _cannot_reconfigure(container, members)
             draft.leave_out(
                 container.at, why, harmless=bool(is_client or _OBSERVERS.search(container.labels))
             )
         elif container.at in used and member.purpose in (SERVER, "etcd", *PROXIES):
             _note_member(draft, container, noted)
+
+
+def _cannot_reconfigure(job: Container, members: Sequence[Classified]) -> bool:
+    """Return whether the files show all that a job runs, and none of it can change the cluster."""
+    if _PLAIN_CLIENT.fullmatch(_command_of(job)):
+        return True
+    servers = [member.container for member in members if member.purpose == SERVER]
+    shared = job.volumes & set().union(*(server.volumes for server in servers))
+    # A single file that both mount, such as a key, is an input. A shared directory may hold a server's data.
+    inputs = {
+        str(name)
+        for mount in as_mapping(job.service.get("volumes")).values()
+        if os.path.isfile(mount.get("path", ""))  # noqa: PTH113 - a user's path may be too long for pathlib
+        for name in mount.values()
+    }
+    if shared - inputs or "docker.sock" in " ".join(job.volumes):
+        return False
+    is_configured = any(name.startswith("PATRONI_") for name in job.env) or any(
+        re.search(r"\.ya?ml", file.name) for file in job.files
+    )
+    if is_configured or job.unseen_scripts or job.missing or job.find(runs(_MANAGING_TOOLS)):
+        return False
+    # Without a script of the user's, the command is a program of the image, which may do anything.
+    return len(job.startup) > len(job.command)
 
 
 def _command_of(container: Container) -> str:

@@ -1,0 +1,165 @@
+"""A Compose project whose containers render Patroni's file runs as written."""
+
+import pytest
+
+from outlast._internal.deployment.model.patroni import local_config
+from outlast._internal.deployment.services import running
+from outlast._internal.deployment.stack.clusters import find_clusters
+from outlast._internal.places.as_written.reading.reader import read_stack
+from outlast._internal.review.unreviewable import describe
+
+PATRONI = """\
+scope: demo
+name: NAME
+restapi: {listen: '0.0.0.0:8008', connect_address: 'NAME:8008'}
+etcd3: {hosts: 'etcd:2379'}
+bootstrap: {dcs: {ttl: 30}}
+postgresql:
+  listen: 0.0.0.0:5432
+  connect_address: NAME:5432
+  data_dir: /var/lib/postgresql/data
+  pg_hba: [host all all all md5, host replication all all md5]
+  authentication:
+    superuser: {username: postgres, password: one}
+    replication: {username: replicator, password: two}
+"""
+COMPOSE = """\
+services:
+  etcd: {image: quay.io/coreos/etcd:v3.5.0}
+  a: &node
+    image: postgres:16
+    entrypoint: /start.sh
+    volumes: [./start.sh:/start.sh, ./patroni.yml.tpl:/p.tpl]
+    environment: {NODE: a}
+  b:
+    <<: *node
+    environment: {NODE: b}
+"""
+START = "\nexec patroni /tmp/p.yml\n"
+
+
+def write(directory, files):
+    for name, text in files.items():
+        (directory / name).parent.mkdir(exist_ok=True)
+        (directory / name).write_text(text)
+    return [str(directory)]
+
+
+def project(script, placeholder="${NODE}"):
+    template = PATRONI.replace("NAME", placeholder)
+    return {"compose.yml": COMPOSE, "start.sh": f"#!/bin/sh\n{script}", "patroni.yml.tpl": template}
+
+
+def names(stack):
+    return [local_config(service).name.text for service in running(stack, "patroni")]
+
+
+def decisive(stack):
+    return [difference.yours for difference in stack.differences if difference.decisive]
+
+
+@pytest.mark.parametrize(
+    ("script", "placeholder"),
+    [
+        ("envsubst < /p.tpl > /tmp/p.yml", "${NODE}"),
+        ("export ME=$(hostname)\ncat /p.tpl | envsubst '$ME' > /tmp/p.yml", "$ME"),
+        (
+            'if [ -f /p.tpl ]; then\n ME=$(hostname)\n sed "s/__N__/${ME}/g" \\\n /p.tpl > /tmp/p.yml\nfi',
+            "__N__",
+        ),
+        ('cp /p.tpl /tmp/p.yml\nsed -i -e "s|@ME@|$NODE|g" /tmp/p.yml', "x-@ME@"),
+    ],
+)
+def test_each_container_gets_its_own_values_in_a_template(tmp_path, script, placeholder):
+    stack = read_stack(write(tmp_path, project(script + START, placeholder)))
+    assert [name.removeprefix("x-") for name in names(stack)] == ["a", "b"]
+    assert decisive(stack) == []
+
+
+def test_a_here_document_configures_patroni_and_its_script_stays_as_written(tmp_path):
+    files = project(f"cat > /tmp/p.yml <<EOF\n{PATRONI.replace('NAME', '${NODE}')}EOF{START}")
+    del files["patroni.yml.tpl"]
+    files["compose.yml"] = COMPOSE.replace(", ./patroni.yml.tpl:/p.tpl", "")
+    stack = read_stack(write(tmp_path, files))
+    assert (names(stack), decisive(stack)) == (["a", "b"], [])
+    assert running(stack, "patroni")[0].host.text("/start.sh") == files["start.sh"]
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        "envsubst < /p.tpl > /tmp/p.yml\nexec patroni /p.tpl\n",
+        f"envsubst '$OTHER' < /p.tpl > /tmp/p.yml{START}",
+        f"NODE=$(cat /name)\nenvsubst < /p.tpl > /tmp/p.yml{START}",
+        f'if [ "$X" = 1 ]; then\nenvsubst < /p.tpl > /tmp/p.yml\nfi{START}',
+        f". /more.env\nenvsubst < /p.tpl > /tmp/p.yml{START}",
+    ],
+)
+def test_a_value_that_may_not_reach_patroni_is_not_filled_in(tmp_path, script):
+    assert not find_clusters(write(tmp_path, project(script))).clusters
+
+
+@pytest.mark.parametrize(
+    ("setting", "is_decisive"),
+    [
+        ("ports:\n      - ${VALUE}:5432", False),
+        ("restart: ${POLICY}", True),
+        ("labels:\n      - ${DB_PASSWORD}", False),
+    ],
+)
+def test_a_sample_env_is_harmless_if_it_supplies_only_ports_or_passwords(tmp_path, setting, is_decisive):
+    files = project(f"envsubst < /p.tpl > /tmp/p.yml{START}")
+    files |= {
+        "compose.yml": f"{COMPOSE}    {setting}\n",
+        ".env.example": "VALUE=1\nPOLICY=always\nDB_PASSWORD=x\n",
+    }
+    assert ("there is no .env" in decisive(read_stack(write(tmp_path, files)))) is is_decisive
+
+
+def test_an_image_that_another_compose_file_builds_has_its_copied_files(tmp_path):
+    files = project(f"envsubst < /p.tpl > /tmp/p.yml{START}") | {
+        "compose.yml": COMPOSE.replace("postgres:16", "mine:latest"),
+        "image/compose.build.yml": "services:\n  image: {image: mine, build: .}\n",
+        "image/Dockerfile": "FROM postgres:16\nCOPY clone.sh /usr/local/bin/clone.sh\n",
+        "image/clone.sh": "#!/bin/sh\ntrue\n",
+    }
+    host = running(read_stack(write(tmp_path, files)), "patroni")[0].host
+    assert host.text("/usr/local/bin/clone.sh") == files["image/clone.sh"]
+
+
+@pytest.fixture
+def checkout(tmp_path):
+    files = {f"{name}/patroni.yml": PATRONI.replace("NAME", name) for name in ("node1", "node2")}
+    return write(tmp_path, files | {"patroni.yml": PATRONI.replace("NAME", "${NODE}")})
+
+
+def test_a_template_that_no_service_reads_is_not_a_node(checkout, tmp_path):
+    found = find_clusters(checkout)
+    assert [member.name for member in found.clusters[0].members] == ["node1", "node2"]
+    assert list(found.strays.unread) == [str(tmp_path / "patroni.yml")]
+
+
+def test_a_mount_of_the_authors_checkout_leads_to_this_checkout(checkout, tmp_path, monkeypatch):
+    compose = (
+        "services:\n a:\n  image: patroni\n  command: /app/run/go.sh\n  volumes:\n      - /absent/ha:/app\n"
+    )
+    write(tmp_path, {"run/compose.yml": compose})
+    monkeypatch.chdir(tmp_path / "run")
+    found = describe([tmp_path / "run/compose.yml"], lambda *_, **__: True)
+    assert found[0].next_step.command == "outlast assess .. --cluster demo"
+
+
+@pytest.mark.parametrize(("command", "is_decisive"), [('sh -c "sleep 1d"', False), ("sh /setup.sh", True)])
+def test_servers_that_only_wait_hide_no_setup(tmp_path, command, is_decisive):
+    servers = "".join(f"  {name}:\n    image: postgres:16\n    command: {command}\n" for name in ("a", "b"))
+    files = {"compose.yml": f"services:\n{servers}"}
+    for number, name in enumerate(("a", "b"), start=1):
+        files[f"{name}/repmgr.conf"] = (
+            f"node_id={number}\nnode_name={name}\nconninfo='host={name} user=repmgr'\ndata_directory='/data'\n"
+        )
+        files["compose.yml"] = files["compose.yml"].replace(
+            f"  {name}:\n",
+            f"  {name}:\n    volumes: [./{name}/repmgr.conf:/etc/repmgr.conf, {name}:/var/lib/postgresql]\n",
+        )
+    stack = read_stack(write(tmp_path, files))
+    assert any("set up the servers" in yours for yours in decisive(stack)) is is_decisive
