@@ -94,7 +94,7 @@ class StartupRenderer:
 
     def _learn_assignments(self) -> None:
         """Add the variables that the scripts set once and for certain, and forget the others that they set."""
-        values = {}
+        values: dict[str, str] = {}
         for step in self._steps:
             words = step.commands[0]
             is_export = words[:1] == ["export"]
