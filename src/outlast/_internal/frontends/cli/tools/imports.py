@@ -24,6 +24,8 @@ from outlast._internal.frontends.cli.options import OutputFile, json_option
 from outlast._internal.frontends.cli.output import MANNER, print_json, write_file
 from outlast._internal.places.ansible.playbook import Playbook, playbook_in
 from outlast._internal.places.as_written.differences.gaps import note_gaps
+from outlast._internal.places.as_written.differences.reachable_scripts import mark_unreachable_files
+from outlast._internal.places.as_written.differences.side_services import leave_out_side_services
 from outlast._internal.results.report.literal import literal_text
 from outlast._internal.review.next_steps import naming_next_steps
 from outlast._internal.translate.cluster_file import checked, cluster_text
@@ -118,7 +120,9 @@ def _save_hosts(files: tuple[str, ...], playbook: Playbook | None, directory: st
         with naming_next_steps(files, is_workable, is_translating=False):
             stack = place(files)
         save(stack, directory)
-    # note_gaps also lowers settings to fit the lab. Call it after saving, so that the files are saved unchanged.
+    # These steps also change files to fit the lab. Take them after saving, so that the files are saved unchanged.
+    leave_out_side_services(stack)
+    mark_unreachable_files(stack)
     note_gaps(stack)
     if as_json:
         differences: list[JSON] = [difference.to_document() for difference in stack.differences]
