@@ -38,7 +38,16 @@ FORMATION_FILE: Final = "pg_autoctl-settings.json"
 VERSIONS_FILE: Final = "versions.txt"
 """The name of the file that lists the version of each program on each host. It is next to the ``hosts`` file."""
 COLLECTED_PRESET: Final = "/etc/systemd/system-preset/50-collected.preset"
-_REMARKS: Final = ("differences", "gaps", "to_fetch", "unreadable", "unused", "expected", "changes")
+_REMARKS: Final = (
+    "differences",
+    "gaps",
+    "routing_gaps",
+    "to_fetch",
+    "unreadable",
+    "unused",
+    "expected",
+    "changes",
+)
 """The fields of a ``Stack`` or a host that only report on it. No setting depends on them."""
 
 
@@ -198,6 +207,7 @@ class Stack:
         differences: How the lab differs from the user's files: what Outlast added, and what the lab cannot
             run.
         gaps: The differences that may make the cluster fail in the lab although it works in production.
+        routing_gaps: Those of the gaps that may keep a client from reaching a server.
         to_fetch: The programs that the files run, and that must be fetched before a lab starts.
         unreadable: The reason why each unreadable file could not be read, by path.
         unused: The configuration files that are empty or were assigned to no host. Maps each path to the reason.
@@ -215,6 +225,7 @@ class Stack:
     observed: ClusterFacts | None = None
     differences: list[LabDifference] = field(default_factory=list)
     gaps: list[LabDifference] = field(default_factory=list)
+    routing_gaps: list[LabDifference] = field(default_factory=list, kw_only=True)
     to_fetch: set[str] = field(default_factory=set, kw_only=True)
     unreadable: dict[str, str] = field(default_factory=dict)
     unused: dict[str, str] = field(default_factory=dict)

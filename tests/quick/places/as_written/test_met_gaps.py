@@ -10,9 +10,9 @@ from lab_ssh import EXAMPLE
 from many_entries import edit, spec_of
 from tests.quick.places.as_written.test_startable import POOL, SERVERS
 
+from outlast._internal.places.as_written.differences.gap_evidence import gaps_of, gaps_on, run_note
 from outlast._internal.places.as_written.reading.reader import read_stack
 from outlast._internal.places.as_written.running.met_differences import MetDifferences
-from outlast._internal.places.as_written.sandbox.gap_evidence import gaps_of, gaps_on, run_note
 from outlast._internal.places.as_written.sandbox.script_calls import CALLS_MAX, _condense
 from outlast._internal.places.as_written.sandbox.script_marks import SOURCES, MarkedScript
 from outlast._internal.results.checkers.base import Cause, Finding, Verdict

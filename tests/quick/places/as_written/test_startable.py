@@ -10,6 +10,10 @@ from outlast._internal.deployment.services import running
 from outlast._internal.deployment.stack.facts import host_facts, version_of
 from outlast._internal.places.as_written import system
 from outlast._internal.places.as_written.guest.journal import plain_log
+from outlast._internal.places.as_written.production.login_rules import (
+    require_client_rule,
+    require_superuser_rule,
+)
 from outlast._internal.places.as_written.production.settings import server_settings
 from outlast._internal.places.as_written.reading.reader import describe, read_stack
 from outlast._internal.places.as_written.software import lacking
@@ -21,10 +25,8 @@ from outlast._internal.places.as_written.software.newer_settings import (
 from outlast._internal.places.as_written.software.programs import locale_links
 from outlast._internal.places.as_written.startup.obstacles import (
     require_backends,
-    require_client_rule,
     require_dcs,
     require_reachable_nodes,
-    require_superuser_rule,
 )
 
 POOL = "listen_addresses = '*'\nbackend_hostname0 = 'north'\nbackend_hostname1 = 'south'\n"

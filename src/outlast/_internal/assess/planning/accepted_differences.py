@@ -25,7 +25,7 @@ def check_accepted_differences(names: Collection[str], spec: ClusterSpec, *, is_
     unknown = [name for name in names if name not in possible]
     if unknown and is_lab and spec.traits.runs_user_files:
         # This is imported only when needed, because it is slow to load.
-        from outlast._internal.places.as_written.differences.late_names import LateNames
+        from outlast._internal.places.as_written.startup.late_names import LateNames
 
         late = LateNames(spec)
         possible |= late.exact

@@ -21,6 +21,10 @@ _SPARE_COPY: Final = re.compile(
     r".*(~|[.-](sample|example|dist|default|bak|backup|old|orig|save|disabled|swp|rpm\w+|dpkg-\w+|ucf-\w+|\d{6,}))"
 )
 _READ_THEIR_DIRECTORY: Final = ("postgres", "pgpool", "zookeeper", "consul")
+_READS_NOTHING: Final = re.compile(
+    r"(?m)\bPATH=\S+|(?<!\S)-+(?!\S)|(?:^[ \t]*|(?<=; ))mkdir [\w ./@+-]+(?=;|$)"
+)
+"""Matches what looks like a directory's name, but reads none of its files: a PATH, a lone dash, or a plain mkdir."""
 _WORD: Final = re.compile(r"([\w.@+/-]+)([$%*{]?)")
 
 
@@ -81,7 +85,7 @@ def _named_in(host: StackHost, directory: str, text: str) -> Iterator[str]:
     Relative paths in the text are resolved against `directory`.
     """
     endings, beginnings = set[str](), set[str]()
-    for word, wildcard in set(_WORD.findall(re.sub(r"\bPATH=\S+", "", text))):
+    for word, wildcard in set(_WORD.findall(_READS_NOTHING.sub("", text))):
         path = posixpath.normpath(posixpath.join(directory, word.lstrip("-")))
         name = posixpath.basename(path)
         if word.lstrip("-").startswith("/"):

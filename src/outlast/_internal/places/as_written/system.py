@@ -48,6 +48,7 @@ from outlast._internal.lab.interfaces.on_demand import on_demand
 from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.lab.interfaces.sealed_hosts import ENTRY_PORT
 from outlast._internal.lab.interfaces.system import System, publish
+from outlast._internal.places.as_written.differences import gap_evidence
 from outlast._internal.places.as_written.guest.seal import SYSTEM_CALLS
 from outlast._internal.places.as_written.production.auth_query import (
     files_lacking_workload,
@@ -56,6 +57,10 @@ from outlast._internal.places.as_written.production.auth_query import (
 )
 from outlast._internal.places.as_written.production.client_logins import ClientLogins
 from outlast._internal.places.as_written.production.layout import layout_of
+from outlast._internal.places.as_written.production.login_rules import (
+    require_client_rule,
+    require_superuser_rule,
+)
 from outlast._internal.places.as_written.production.named_features import NamedFeatures
 from outlast._internal.places.as_written.production.observed import with_watchdog_warning
 from outlast._internal.places.as_written.reading.effective import (
@@ -103,11 +108,9 @@ from outlast._internal.places.as_written.startup.named_objects import add_named_
 from outlast._internal.places.as_written.startup.observed_catalog import match_observed_catalog
 from outlast._internal.places.as_written.startup.obstacles import (
     require_backends,
-    require_client_rule,
     require_current_repmgr,
     require_dcs,
     require_reachable_nodes,
-    require_superuser_rule,
 )
 from outlast._internal.places.as_written.startup.rehearsal import Rehearsal
 from outlast._internal.postgres.builds.clients import lab_build
@@ -433,7 +436,8 @@ class AsWrittenSystem(System[StackCluster]):
         named = NamedFeatures.of(spec, stack)
         named.save(lab.folder)
         passfile = _supply_passwords(lab, spec, stack, named.roles).passfile
-        await hosts.make_hosts(lab, stack, chosen.by_host())
+        traced = await hosts.make_hosts(lab, stack, chosen.by_host())
+        gap_evidence.save(lab.folder, gap_evidence.gaps_of(stack, traced))
         await lab.hosts[CLIENT_HOST].put(credentials.PASSFILE, passfile.read_bytes())
         for host in stack.hosts:  # copy the configuration files, to be stored with the run
             for path in filter(None, (service.config for service in services_of(host))):

@@ -17,6 +17,7 @@ from outlast._internal.deployment.formats.units import enabled_units
 from outlast._internal.deployment.loose.saving import read_saved_differences, save
 from outlast._internal.deployment.stack.clusters import place
 from outlast._internal.deployment.stack.directory import read_directory
+from outlast._internal.deployment.stack.used_files import mark_unread_files
 from outlast._internal.frontends.cli.ansible_options import extra_vars_option, inventory_option
 from outlast._internal.frontends.cli.console import ERR
 from outlast._internal.frontends.cli.differences import accept_option
@@ -24,7 +25,6 @@ from outlast._internal.frontends.cli.options import OutputFile, json_option
 from outlast._internal.frontends.cli.output import MANNER, print_json, write_file
 from outlast._internal.places.ansible.playbook import Playbook, playbook_in
 from outlast._internal.places.as_written.differences.gaps import note_gaps
-from outlast._internal.places.as_written.differences.reachable_scripts import mark_unreachable_files
 from outlast._internal.places.as_written.differences.side_services import leave_out_side_services
 from outlast._internal.results.report.literal import literal_text
 from outlast._internal.review.next_steps import naming_next_steps
@@ -122,7 +122,7 @@ def _save_hosts(files: tuple[str, ...], playbook: Playbook | None, directory: st
         save(stack, directory)
     # These steps also change files to fit the lab. Take them after saving, so that the files are saved unchanged.
     leave_out_side_services(stack)
-    mark_unreachable_files(stack)
+    mark_unread_files(stack)
     note_gaps(stack)
     if as_json:
         differences: list[JSON] = [difference.to_document() for difference in stack.differences]

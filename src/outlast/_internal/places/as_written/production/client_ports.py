@@ -20,7 +20,6 @@ from outlast._internal.places.as_written.production.entry import (
     virtual_addresses,
 )
 from outlast._internal.places.as_written.production.named_entry import NamedEntry, dissenters
-from outlast._internal.places.as_written.sandbox.gap_evidence import gaps_on
 from outlast._internal.places.as_written.section import ReadPortFacts
 from outlast._internal.results.history.features import FeatureKind
 
@@ -87,7 +86,7 @@ def _entry(
         subject=f"{name}:{meant.port}",
         options={"host": name, "hostaddr": address, "port": str(meant.port)},
         drops_primary_s=max(offer.purpose.drops_primary_s for offer in offers),
-        is_open=meant.purpose.is_open and not gaps_on(stack, "routing"),
+        is_open=meant.purpose.is_open and not stack.routing_gaps,
         suspects=suspects,
     )
     if address not in holders and all(str(own.ip) != address for own in meant.host.addresses):

@@ -24,10 +24,11 @@ from outlast._internal.deployment.stack.clusters import find_clusters
 from outlast._internal.deployment.stack.first_boot import supply_first_boots
 from outlast._internal.deployment.stack.formation_checks import require_whole_formation
 from outlast._internal.deployment.stack.patches import patched
+from outlast._internal.deployment.stack.used_files import mark_unread_files
 from outlast._internal.places.as_written.differences.etcd_members import start_as_new
+from outlast._internal.places.as_written.differences.gap_evidence import ALL_PATHS, gaps_on, note_of
 from outlast._internal.places.as_written.differences.gaps import note_gaps
 from outlast._internal.places.as_written.differences.lone_gaps import lab_gaps
-from outlast._internal.places.as_written.differences.reachable_scripts import mark_unreachable_files
 from outlast._internal.places.as_written.differences.side_services import leave_out_side_services
 from outlast._internal.places.as_written.differences.unit_differences import note_units
 from outlast._internal.places.as_written.production import observed
@@ -41,13 +42,12 @@ from outlast._internal.places.as_written.production.entry import (
     virtual_addresses,
 )
 from outlast._internal.places.as_written.production.formation import complete_formation
+from outlast._internal.places.as_written.production.login_rules import admitted_login
 from outlast._internal.places.as_written.production.rule_settings import rule_settings
 from outlast._internal.places.as_written.reading.arguments import listed_files
 from outlast._internal.places.as_written.reading.known_stacks import KnownStack, recall, remember
-from outlast._internal.places.as_written.sandbox.gap_evidence import ALL_PATHS, gaps_on, note_of
 from outlast._internal.places.as_written.sandbox.patroni_files import hold_back
 from outlast._internal.places.as_written.section import ROUTE, SYSTEM, MonitorFacts, StackFacts, facts_of
-from outlast._internal.places.as_written.startup.obstacles import admitted_login
 from outlast._internal.review.files.observed import unobserved
 from outlast._internal.review.next_steps import naming_next_steps
 
@@ -119,11 +119,12 @@ def read_stack(
     for host in stack.hosts:
         host.record_files()
     leave_out_side_services(stack)
-    mark_unreachable_files(stack)
+    mark_unread_files(stack)
     observed.withhold_programs(stack)
     note_gaps(stack)
     stack.gaps += lab_gaps(stack)
     supply_packaged_units(stack.hosts)
+    stack.routing_gaps = gaps_on(stack, "routing")
     if not running(stack, *SERVERS):
         raise ConfigError(
             "no host starts Patroni, pg_autoctl or PostgreSQL",

@@ -16,11 +16,12 @@ from outlast._internal.base.lab_differences import MISSING, LabDifference
 from outlast._internal.base.secrets import hide
 from outlast._internal.drill.run.node_logs import end_of
 from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.places.as_written.differences import gap_evidence
 from outlast._internal.places.as_written.differences.gaps import is_provided, missing_program_effect
 from outlast._internal.places.as_written.differences.lone_gaps import NO_SCRIPT
 from outlast._internal.places.as_written.differences.program_calls import functions_in, written_calls
 from outlast._internal.places.as_written.guest.journal import UNSUPPORTED
-from outlast._internal.places.as_written.sandbox import directory_use, gap_evidence, hosts
+from outlast._internal.places.as_written.sandbox import directory_use, hosts
 from outlast._internal.places.as_written.sandbox.script_calls import script_texts
 from outlast._internal.places.as_written.section import facts_of
 from outlast._internal.results.history.scripts import NOT_FOUND, TracedCall, TracedStep

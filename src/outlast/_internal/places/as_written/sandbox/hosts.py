@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 import shutil
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from ipaddress import IPv4Interface, IPv4Network
 from pathlib import Path
@@ -29,7 +29,6 @@ from outlast._internal.places.as_written.production.directories import supplied_
 from outlast._internal.places.as_written.production.entry import virtual_addresses
 from outlast._internal.places.as_written.sandbox import (
     directory_use,
-    gap_evidence,
     host_secrets,
     roots,
     script_marks,
@@ -92,10 +91,15 @@ async def wait_for_init(lab: Lab, name: str) -> None:
     await wait_for(unready, TIMEOUT_S, f"{name} to boot")
 
 
-async def make_hosts(lab: Lab, stack: Stack, builds: Mapping[str, programs.HostPrograms]) -> None:
+async def make_hosts(
+    lab: Lab, stack: Stack, builds: Mapping[str, programs.HostPrograms]
+) -> Mapping[str, Collection[str]]:
     """Create a lab host, powered off, for each of the user's hosts, and a running host for the clients.
 
     If the user's files refer to TLS certificates, generated ones are added to the hosts' files in `stack`.
+
+    Returns:
+        The paths of the scripts that each host traces.
     """
     virtual = list(virtual_addresses(stack))
     taken = {
@@ -132,12 +136,12 @@ async def make_hosts(lab: Lab, stack: Stack, builds: Mapping[str, programs.HostP
         traced[host.name] = await _make_host(lab, host, stack, builds[host.name], routes, shared)
         if authority:
             await lab.hosts[host.name].put(store.CERTIFICATE, authority.issue(host.address))
-    gap_evidence.save(lab.folder, gap_evidence.gaps_of(stack, traced))
     clients = await lab.add_host(CLIENT_HOST, str(client.ip))
     await _ip(clients, _network("eth0", [client], routes))
     if trusted:
         await clients.put(AUTHORITY, trusted)
     await lab.preload([firmware.__name__, guest_client.__name__])
+    return traced
 
 
 async def _make_shared(lab: Lab, stack: Stack) -> dict[str, Path]:

@@ -4,37 +4,20 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from shlex import quote
-from typing import Final, NamedTuple
 
 from psycopg.conninfo import conninfo_to_dict
 
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.formats.addresses import host_and_port, is_address, machine_of
-from outlast._internal.deployment.formats.hba import PASSWORD_METHODS, REPLICATION, HbaRule, parse_rule
 from outlast._internal.deployment.formats.host_names import addresses_by_name
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.etcd import member_of
 from outlast._internal.deployment.model.patroni import local_config
 from outlast._internal.deployment.model.repmgr import RepmgrNode
-from outlast._internal.deployment.services import SERVER_OWNERS, SERVERS, HostService, running, services_of
+from outlast._internal.deployment.services import HostService, running, services_of
 from outlast._internal.places.as_written.production.entry import listeners_of, virtual_addresses
-from outlast._internal.places.as_written.production.formation import admits_only_superuser
 from outlast._internal.places.as_written.startup.file_checks import may_change_before_start
-
-_USABLE_NAME: Final = re.compile(
-    r"(?!pg_|(replication|same(user|role|group)|template[01]|public|none)$)[a-z][a-z0-9_]{,62}"
-)
-"""Matches "all", and the names in a pg_hba rule that a lab can give to the clients' role or database."""
-_RESERVED_ROLES: Final = ("postgres", "replicator")
-
-
-class AdmittedLogin(NamedTuple):
-    """A role and a database for which pg_hba has a rule."""
-
-    user: str
-    database: str
 
 
 def require_current_repmgr(stack: Stack) -> None:
@@ -162,80 +145,6 @@ def require_backends(stack: Stack, entry: str) -> None:
             file=service.host.source(service.config).file,
             hint="correct that, or give your nodes' names and addresses in a file named hosts, as in /etc/hosts",
         )
-
-
-def admitted_login(stack: Stack, user: str, database: str) -> AdmittedLogin | None:
-    """Return another login that has a pg_hba rule. Return None if the given login may have one, or no other has."""
-    _, rules = _rules_refusing(stack, user, database) or ("", [])
-    logins = [
-        AdmittedLogin(user if role == "all" else role, database if name == "all" else name)
-        for rule in rules
-        for role in rule.users
-        for name in rule.databases
-        if _USABLE_NAME.fullmatch(role) and _USABLE_NAME.fullmatch(name) and role not in _RESERVED_ROLES
-    ]
-    # The other roles that pg_hba names may be superusers, which are less like an application.
-    return min(logins, key=lambda login: (login.user != user, login.database != database), default=None)
-
-
-def _rules_refusing(stack: Stack, user: str, database: str) -> tuple[str, list[HbaRule]] | None:
-    """Return the first node's pg_hba file and its rules for clients, if it is certain that none admits a login."""
-    first = running(stack, *SERVERS)[0]
-    proxies = [listener.service for listener in listeners_of(stack)]
-    # A pooler may log in as another role, and a local proxy may use the loopback address.
-    is_indirect = any(proxy.program == "pgbouncer" or proxy.host is first.host for proxy in proxies)
-    file, rules = _known_rules(stack, first)
-    if is_indirect or not rules or admits_only_superuser(stack):
-        return None
-    rules = [rule for rule in rules if not rule.is_local]
-    rules = [rule for rule in rules if rule.method in PASSWORD_METHODS and rule.databases != [REPLICATION]]
-    if any(rule.covers_login(database, user) is not False for rule in rules):
-        return None
-    return file, rules
-
-
-def require_client_rule(stack: Stack, user: str, database: str) -> None:
-    """Raise ConfigError if no pg_hba rule of the first node can admit the clients, directly or through a proxy."""
-    if not (refusing := _rules_refusing(stack, user, database)):
-        return
-    file, rules = refusing
-    hint = "add a rule for your application's hosts"
-    if rules:
-        login = {"user": rules[0].users[0], "database": rules[0].databases[0]}
-        options = [f"--set {key}={quote(name)}" for key, name in login.items() if name != "all"]
-        hint += f", or use a login that has one: {' '.join(options)}"
-    raise ConfigError(
-        f"no pg_hba rule admits {user} to {database} from another host with a password",
-        file=file,
-        hint=hint,
-    )
-
-
-def require_superuser_rule(stack: Stack) -> None:
-    """Raise ConfigError if the pg_hba of a server without Patroni keeps Outlast from observing it."""
-    for server in () if running(stack, *SERVER_OWNERS) else running(stack, "postgres"):
-        file, rules = _known_rules(stack, server)
-        usable = [rule for rule in rules if rule.method in (*PASSWORD_METHODS, "peer", "ident")]
-        if rules and all(rule.covers_login("postgres", "postgres") is False for rule in usable):
-            raise ConfigError(
-                "no pg_hba rule admits postgres, the role with which Outlast observes the servers",
-                file=file,
-                hint="in a copy, add this line: local all postgres peer",
-            )
-
-
-def _known_rules(stack: Stack, service: HostService) -> tuple[str, list[HbaRule]]:
-    """Return the file and the rules of a server's pg_hba. There are no rules unless all of them are known."""
-    host, deployment = service.host, Deployment.of(stack)
-    scripts = [file.text for file in host.files.values() if file.origin and file.text.startswith("#!")]
-    server = next(iter(deployment.patroni.nodes), None) or deployment.plain_servers.get(host.name)
-    if not server or not server.hba or stack.observed or any("hba" in script for script in scripts):
-        return "", []
-    try:
-        rules = [rule for line in server.hba if (rule := parse_rule(line.text))]
-    except ValueError:
-        return "", []  # PostgreSQL reports the invalid line
-    return server.hba[0].file, rules if len(rules) == len(server.hba) else []
 
 
 def _reaches_nothing(stack: Stack, service: HostService, names: Sequence[str]) -> bool:
