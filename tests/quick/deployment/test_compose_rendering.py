@@ -2,8 +2,9 @@
 
 import pytest
 
+from outlast._internal.deployment.loose import place_cluster
 from outlast._internal.deployment.model.patroni import local_config
-from outlast._internal.deployment.services import running
+from outlast._internal.deployment.services import running, with_units
 from outlast._internal.deployment.stack.clusters import find_clusters
 from outlast._internal.places.as_written.reading.reader import read_stack
 from outlast._internal.review.unreviewable import describe
@@ -163,3 +164,26 @@ def test_servers_that_only_wait_hide_no_setup(tmp_path, command, is_decisive):
         )
     stack = read_stack(write(tmp_path, files))
     assert any("set up the servers" in yours for yours in decisive(stack)) is is_decisive
+
+
+ONE_MACHINE = """\
+networks: {shared: {external: EXTERNAL}}
+services:
+  etcd: {image: quay.io/coreos/etcd:v3.5.0, container_name: etcd-NAME, networks: [shared]}
+  postgres:
+    image: postgres:16
+    container_name: NAME
+    command: patroni /p.yml
+    volumes: [./patroni-NAME.yml:/p.yml]
+    networks: [shared]
+"""
+
+
+@pytest.mark.parametrize(("external", "expected"), [("true", ["a", "b"]), ("false", ["a"])])
+def test_compose_files_that_share_an_external_network_are_one_cluster(tmp_path, external, expected):
+    files = {}
+    for name in "ab":
+        files[f"compose-{name}.yml"] = ONE_MACHINE.replace("NAME", name).replace("EXTERNAL", external)
+        files[f"patroni-{name}.yml"] = PATRONI.replace("NAME", name).replace("etcd:", "etcd-a:")
+    stack = place_cluster(find_clusters(write(tmp_path, files)).clusters[0].loose, str(tmp_path))
+    assert names(with_units(stack)) == expected

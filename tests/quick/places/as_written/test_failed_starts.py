@@ -67,6 +67,7 @@ def test_the_users_that_a_dockerfile_adds_are_found(tmp_path):
     [
         ("this task may change /etc/pgpool/pcp.conf", StartCause.FILES),
         ("a task changes the patroni.yml of a package", StartCause.FILES),
+        ("SendSIGKILL", StartCause.FILES),
         ("this task may change /etc/pgpool/pgpool.conf", StartCause.UNCLEAR),
         ("this task may change /etc/pgpool", StartCause.UNCLEAR),
         ("/opt/render.sh is missing", StartCause.UNCLEAR),

@@ -18,7 +18,7 @@ from outlast._internal.deployment.compose.images import IMAGE_DIRECTORY, VERSION
 from outlast._internal.deployment.compose.long_form import Tree, as_list, as_mapping
 from outlast._internal.deployment.compose.purpose import SERVER, Classified, classify
 from outlast._internal.deployment.compose.rendering import StartupRenderer
-from outlast._internal.deployment.compose.variables import read_env_file, real_passwords
+from outlast._internal.deployment.compose.variables import Text, read_env_file, real_passwords
 from outlast._internal.deployment.discovery.compose import with_implied_build
 from outlast._internal.deployment.formats.addresses import ADDRESS, DOCKER_DNS
 from outlast._internal.deployment.formats.units import split
@@ -170,25 +170,51 @@ def _place_hosts(site: LooseSite, members: Sequence[Classified]) -> None:
 def _containers(site: LooseSite) -> Iterator[Container]:
     """Yield the containers that ``docker compose up`` would start for each Compose file.
 
-    A file is skipped if it repeats a service name from an earlier file.
+    A file is skipped if it repeats a service name from an earlier file, unless it adds other containers to that
+    file's network. Those are known by their ``container_name``.
     """
     names: set[str] = set()
+    earlier: list[Container] = []
     for file in sorted(site.of("compose"), key=lambda file: (len(file.path.parts), len(file.path.name))):
         project = _project(site, file)
         services = as_mapping(project.model.get("services"))
         if project.missing:
             raise project.missing[0].at.error("refers to a file that does not exist")
-        if file.file.origin in site.placed or names & services.keys():
+        repeated = {
+            name: Container(name, services[name] or {}, project) for name in services if name in names
+        }
+        if file.file.origin in site.placed or not all(_is_peer(own, earlier) for own in repeated.values()):
             continue
         names |= services.keys()
         site.placed |= {file.file.origin, project.override or ""}
         active = set(words_of(project.variables.get("COMPOSE_PROFILES", "")))
         for name, service in services.items():
             _require_inside(site, file, Path(name.at.file))
-            container = Container(name, _with_build(site, file, service or {}), project)
+            own_name = (
+                Text(repeated[name].text("container_name") or "", name.at) if name in repeated else name
+            )
+            container = Container(own_name, _with_build(site, file, service or {}), project)
+            earlier.append(container)
             profiles = set(map(str, as_list(container.service.get("profiles"))))
             if container.copies and (not profiles or active & {"*", *profiles}):
                 yield container
+
+
+def _is_peer(container: Container, earlier: Sequence[Container]) -> bool:
+    """Return whether a container runs beside an earlier file's service of the same name, rather than instead of it."""
+    own_name = container.text("container_name")
+    if not own_name or any(own_name in other.hosts for other in earlier):
+        return False
+    namesakes = [other for other in earlier if other.name == container.name]
+    return any(_external_networks(other) & _external_networks(container) for other in namesakes)
+
+
+def _external_networks(container: Container) -> set[str]:
+    declared = as_mapping(container.project.model.get("networks"))
+    joined = as_mapping(container.service.get("networks"))
+    return {
+        str(name) for name in joined if str(as_mapping(declared.get(name)).get("external")).lower() == "true"
+    }
 
 
 def _project(site: LooseSite, file: LooseFile) -> LoadedProject:

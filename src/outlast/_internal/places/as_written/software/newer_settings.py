@@ -100,7 +100,8 @@ def leave_out_old_pgpool_settings(service: HostService, label: str) -> Iterator[
         raise ConfigError(
             f"the watchdog has the form of Pgpool-II 4.1 and older (wd_port), which the lab's {label} rejects",
             file=service.host.source(service.config).file,
-            hint="in a copy, list every member as hostnameN, wd_portN and pgpool_portN, and remove wd_port",
+            hint="in a copy, list every member as hostnameN, wd_portN and pgpool_portN, and remove wd_port. For "
+            "Pgpool-II 4.0 or older, where half of the votes suffice, also set enable_consensus_with_half_votes = on",
         )
     # A file that also has a setting of 4.2 may be for that version, which would then reject it in production too.
     is_mixed = "backend_clustering_mode" in settings and "pgpool" not in service.host.versions

@@ -30,6 +30,8 @@ from outlast._internal.places.as_written.software.patroni_builds import PatroniB
 from outlast._internal.places.as_written.software.postgres_features import lacking_features
 from outlast._internal.postgres.builds.install import CONTRIB, PostgresInstall, chosen_major, find, installed
 
+_TOOL_DIRECTORY: Final = re.compile(r"\b(arping|ping)_path\s*=\s*'(/[\w./-]*bin/?)'")
+"""Matches a program that Pgpool-II runs, and its directory, which differs between distributions."""
 _BIN_DIRECTORY: Final = re.compile(
     r"""(/usr/(?:lib/postgresql/|pgsql-)\d+/bin)|bin_?dir['"]?\s*[:=]\s*['"]?(/[\w./-]+)"""
 )
@@ -281,6 +283,7 @@ def supply_programs(host: StackHost, builds: HostPrograms) -> dict[str, Path]:
     """
     text, postgres = statements(host), builds.postgres
     stated = re.findall(r"(?<![\w.-])(/[\w./-]*bin)/([\w-]+)", text)
+    stated += [(directory.rstrip("/"), name) for name, directory in _TOOL_DIRECTORY.findall(text)]
     # Without /etc/localtime, initdb is slow, because it tries every time zone.
     links = {"/etc/localtime": Path("/usr/share/zoneinfo/UTC")}
     tools = {path.name for directory in _bin_directories(postgres) for path in directory.glob("*")}

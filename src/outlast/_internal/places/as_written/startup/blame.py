@@ -18,6 +18,8 @@ from outlast._internal.places.as_written.startup.start_logs import is_file_at_fa
 
 _REJECTS_FILE: Final = re.compile(r"(?m)(?: rejects| failed on \S+ with) \S+:$")
 """Matches the line that introduces a program's objection to its own file."""
+_SUPERVISION: Final = re.compile(r"(?:(?:Send|Kill|Timeout|Restart|Watchdog|OOM)\w*(?:=\S*)?[, ]*)+")
+"""Matches the directives of a unit that only decide how its program ends, and so cannot change what it reads."""
 
 
 class StartCause(StrEnum):
@@ -62,6 +64,7 @@ def blame_start(error: ClusterError, stack: Stack, differences: Sequence[LabDiff
     suspects = [difference for difference in suspects if difference.file not in bystanders]
     if is_rejection:
         suspects = [own for own in suspects if not _is_about_other_file(own, stack, error.message)]
+        suspects = [own for own in suspects if not _SUPERVISION.fullmatch(own.yours)]
     if is_lab_at_fault(error.message):
         return StartBlame(StartCause.LAB, suspects)
     is_certain = is_file_at_fault(error.message) and not suspects

@@ -24,7 +24,7 @@ KEPT_MAX: Final = 20
 _ERROR_LINE: Final = re.compile(r"(?m)^.*(?:ERROR|FATAL|ALERT|PANIC|[Ee]rror:).*")
 _OF_A_FILE: Final = re.compile(
     r"(?i)\b(config(uration)?(parse)?(error)?|parameter|syntax|pars(e|er|ing)|yaml"
-    r"|invalid value|unknown (keyword|option)|broken auth file"
+    r"|invalid value|unknown (keyword|option)|broken auth file|failed to verify flags"
     r"|invalid (connection type|authentication method|IP mask|CIDR mask))\b"
 )
 _OF_THE_LAB: Final = re.compile(
