@@ -12,7 +12,7 @@ from typing import Final
 from outlast._internal.deployment.commands import ProgramCall, code_of, invocations
 from outlast._internal.deployment.discovery.file_names import kind_by_name
 from outlast._internal.deployment.services import PROGRAMS
-from outlast._internal.places.ansible.guest.journal import PlaybookEvent
+from outlast._internal.places.ansible.guest.journal import PACKAGE_MODULES, PlaybookEvent
 
 _READERS: Final = {
     *PROGRAMS,
@@ -46,6 +46,8 @@ _READERS: Final = {
     ),
     *("supervisorctl", "service", "sleep", "cd"),
     *("restorecon", "chcon", "semanage", "sysctl", "pg_isready"),
+    *("pcp_watchdog_info", "pcp_node_info", "pcp_node_count", "pcp_pool_status", "pcp_proc_info"),
+    *("pcp_proc_count", "pcp_health_check_stats"),
 }
 """The programs that do not change the content of a file that their arguments name."""
 _HARMLESS_MODULES: Final = (
@@ -81,6 +83,10 @@ PGPOOL_FILES: Final = ("/pool_passwd", "/pgpool_node_id")
 _WRITES_POOL_PASSWD: Final = re.compile(r"\bpg_(md5|enc)\b[^\n;|&]* (-m|--md5auth|--update-pass)\b")
 _WORD: Final = re.compile(r"[\w./*?@+-]+")
 _REDIRECTED: Final = re.compile(r""">\s*["']?([^\s"';|&>]+)""")
+_PASSWORD_FILE: Final = re.compile(r"""\bP(G|CP)PASSFILE=[\w./${}"'-]+(?=\s|$)""")
+_CONSTANT: Final = re.compile(r"""\s*(\w+)=(["']?)[\w./@+-]+\2\s*""")
+_SHARES_VARIABLES: Final = re.compile(r"(?m)\b(set +-\w*a|allexport|source|eval)\b|(^|[\s;&|])\. |\$\{!")
+_INSTALLS: Final = re.compile(r"\b((re|local|group)?install|upgrade|dpkg|rpm|tar|unzip)\b")
 _SYSTEMCTL: Final = {"enable": "enabled", "disable": "disabled", "mask": "masked", "stop": "stopped"}
 _DAEMONS: Final = ("patroni", "repmgrd", "etcd", "pgpool", "pgbouncer", "haproxy", "keepalived")
 _NOT_A_START: Final = re.compile(r"--?(version|help|validate.*|generate.*|[cvVt])|stop|reload")
@@ -119,7 +125,7 @@ def changed_paths(event: PlaybookEvent, existing: Collection[str]) -> set[str]:
     if event.kind == "module":
         words = [] if event.names[0] in _HARMLESS_MODULES or "/" not in event.path else [event.path]
     else:
-        words = list(_changed_words(event.text))
+        words = list(_changed_words(event.text, event.names))
         if _WRITES_POOL_PASSWD.search(event.text):
             configs = fnmatch.filter(existing, "*/pgpool.conf")
             words += [posixpath.join(posixpath.dirname(config), "pool_passwd") for config in configs]
@@ -135,13 +141,54 @@ def changed_paths(event: PlaybookEvent, existing: Collection[str]) -> set[str]:
     return paths
 
 
-def _changed_words(script: str) -> Iterator[str]:
-    for line in code_of(script).replace("\\\n", " ").splitlines():
+def may_restore(event: PlaybookEvent, path: str) -> bool:
+    """Return whether a task that was not run may bring a deleted file back, as a package or a copy would."""
+    if event.kind == "module" and event.names[0] in _HARMLESS_MODULES:
+        return event.names[0] in PACKAGE_MODULES
+    if event.kind == "module" and event.names[0] in PACKAGE_MODULES:
+        return True
+    return bool(_INSTALLS.search(event.text)) or posixpath.dirname(path) in event.text
+
+
+def _changed_words(script: str, followed: Collection[str]) -> Iterator[str]:
+    """Yield the words that may name a changed file.
+
+    Args:
+        followed: The scripts whose text is a part of `script`. Running one of them does not change it.
+    """
+    code = code_of(script).replace("\\\n", " ")
+    if not re.search(r"\$\{?P(G|CP)PASSFILE", code):
+        code = _PASSWORD_FILE.sub("", code)
+    for line in code.splitlines():
+        constant = _CONSTANT.fullmatch(line)
+        if constant and _is_only_read(constant[1], code):
+            continue
         yield from (re.sub(r"^\$\{?\w+\}?/", "", target) for target in _REDIRECTED.findall(line))
         programs = {posixpath.basename(call.program) for call in calls_in(line)}
         if not programs or not programs <= _READERS:
             words = _WORD.findall(re.sub(r"\$\{?\w+\}?/", " ", line))
+            for call in calls_in(line):
+                if call.program in followed and call.program in words:
+                    words.remove(call.program)
             yield from (word for word in words if re.search(r"\w", word) and re.search("[./]", word))
+
+
+def _is_only_read(variable: str, code: str) -> bool:
+    """Return whether a script passes a variable only to programs that neither change the file nor print its name."""
+    if _SHARES_VARIABLES.search(code):
+        return False
+    mention = re.compile(rf"\b{variable}\b")
+    for line in code.splitlines():
+        if not mention.search(line) or _CONSTANT.fullmatch(line):
+            continue
+        calls = list(calls_in(line))
+        programs = {posixpath.basename(call.program) for call in calls}
+        arguments = " ".join(word for call in calls for word in call.arguments)
+        is_argument = len(mention.findall(arguments)) == len(mention.findall(line))
+        is_redirected = any(map(mention.search, _REDIRECTED.findall(line)))
+        if is_redirected or not is_argument or not programs <= _READERS - {"echo", "printf", "ls"}:
+            return False
+    return True
 
 
 def calls_in(script: str) -> Iterator[ProgramCall]:

@@ -24,11 +24,15 @@ from outlast._internal.places.ansible.commands import (
     changed_paths,
     changes_settings,
     may_be_configuration,
+    may_restore,
 )
 from outlast._internal.places.ansible.guest.journal import CONTROLLER, UNKNOWN, PlaybookEvent
+from outlast._internal.places.ansible.guest.packaged import packaged_text
 from outlast._internal.places.ansible.hosts import TLS_SUFFIXES, RenderedHosts, program_of
 from outlast._internal.places.ansible.messages import first_error, hint_for_plugin
+from outlast._internal.places.ansible.playbook import Playbook
 from outlast._internal.places.ansible.sealed_run import COLLECT_HINT, PlaybookRun
+from outlast._internal.places.ansible.unloaded import find_unloaded
 
 _MARKER: Final = re.compile(rf"(?i){UNKNOWN}(\w+)")
 _UNDEFINED: Final = re.compile(r"'(\w+)' is undefined")
@@ -49,6 +53,7 @@ class Doubts:
         self._altering_tasks = hosts.altering_tasks
         self._by_file: dict[tuple[str, str], list[PlaybookEvent]] = {}
         self._general: list[PlaybookEvent] = []
+        self._removed: set[tuple[str, str]] = set()
         described = {event.host for event in run.of_kind("host")}
         for event in run.events:
             if event.host in self._hosts or not event.host or event.kind == "stopped":
@@ -61,7 +66,16 @@ class Doubts:
         if event.kind == "wrote":  # it replaces whatever happened to the file before
             inherited = [doubt for path in event.names for doubt in self._by_file.get((event.host, path), ())]
             self._by_file[event.host, event.path] = [replace(doubt, path=event.path) for doubt in inherited]
+        elif event.kind == "removed":
+            self._removed.add((event.host, event.path))
+        elif event.kind == "packaged" and self._starts_anew(event):
+            return
         elif event.kind in ("command", "module"):
+            self._removed -= {
+                (host, path)
+                for host, path in self._removed
+                if host == event.host and may_restore(event, path)
+            }
             self._general += [event] if changes_settings(event) else []
             written = self._hosts[event.host].files.keys() & self._run.files.get(event.host, {}).keys()
             for path in changed_paths(event, written):
@@ -71,6 +85,11 @@ class Doubts:
                 self._by_file.setdefault((event.host, event.path), []).append(event)
             elif not event.path or self._is_own_unit(event):
                 self._general.append(event)
+
+    def _starts_anew(self, event: PlaybookEvent) -> bool:
+        """Return whether an edit creates a file that the playbook has deleted, so that no package's text is in it."""
+        is_removed = (event.host, event.path) in self._removed
+        return is_removed and event.text == "create" and not packaged_text(event.path)
 
     def _is_own_unit(self, event: PlaybookEvent) -> bool:
         files = self._hosts[event.host].matching(f"*/systemd/system/{event.path}.service")
@@ -98,7 +117,7 @@ class Doubts:
         for file, doubts in self._by_file.items():
             yield from doubts if file in self._read else ()
 
-    def require_values(self) -> None:
+    def require_values(self, playbook: Playbook) -> None:
         """Raise ConfigError if a file lacks a value or could not be rendered, because no lab could run it."""
         needed = {}
         for event in self._relevant():
@@ -117,7 +136,7 @@ class Doubts:
                 ]
                 outputs[next((guess for guess in guesses if guess.isidentifier()), variable), variable] = path
         if needed or outputs:
-            raise self._question(needed, outputs)
+            raise self._question(playbook, needed, outputs)
         for event in self._relevant():
             if event.kind == "failed" and event.names == ("template",) and event.path:
                 hint = hint_for_plugin(event.text) or "pass the values that it lacks with -e NAME=VALUE"
@@ -127,10 +146,22 @@ class Doubts:
                     hint=f"{hint}\n{COLLECT_HINT}",
                 )
 
-    def _question(self, needed: dict[str, str], outputs: dict[tuple[str, str], str]) -> ConfigError:
+    def _question(
+        self, playbook: Playbook, needed: dict[str, str], outputs: dict[tuple[str, str], str]
+    ) -> ConfigError:
         """Ask for undefined variables, and for the results of tasks, given with the variables that carry them."""
         places = needed | {name: path for (name, _), path in outputs.items()}
         options = [f"-e {name}=VALUE" for name in needed]
+        explanation = ""
+        # With a role missing, the real run may have the values. Outlast, not Ansible, lacks what a task could not set.
+        unset = {name for event in self._run.of_kind("unset") for name in event.names}
+        unloaded = None if self._run.of_kind("absent") else find_unloaded(playbook, needed.keys() - unset)
+        if unloaded:
+            options = [
+                unloaded.option,
+                *(f"-e {name}=VALUE" for name in needed if name not in unloaded.names),
+            ]
+            explanation = f"{unloaded.explanation}\n"
         for name, registered in outputs:
             options.append(
                 f"""-e '{{"{name}": {{"stdout": "VALUE"}}}}'""" if name == registered else f"-e {name}=VALUE"
@@ -144,8 +175,8 @@ class Doubts:
             f"Ansible has no value for {joined([f'{name} (in {place})' for name, place in places.items()])}"
             + "".join(causes),
             file=self._stack.origin,
-            hint=f"add {' '.join(dict.fromkeys(options))}; a VALUE may be a template, such as '{{{{ ansible_host }}}}'"
-            f"\n{COLLECT_HINT}",
+            hint=f"{explanation}add {' '.join(dict.fromkeys(options))}; "
+            f"a VALUE may be a template, such as '{{{{ ansible_host }}}}'\n{COLLECT_HINT}",
         )
 
     def differences(self) -> list[LabDifference]:

@@ -46,6 +46,8 @@ _TEMPORARY: Final = ("/tmp/", "/var/tmp/")
 TLS_SUFFIXES: Final = (".crt", ".key", ".pem")
 _RED_HAT_CLUSTER: Final = re.compile(r"/var/lib/pgsql/(\d+/)?data/(?=\w+\.conf$)")
 _CLONES: Final = re.compile(r"\bstandby +clone\b|\bpg_basebackup\b")
+_TRIGGERS: Final = (".timer", ".socket", ".path", ".mount")
+"""The kinds of unit that are not services, and that the lab does not start."""
 _FOUNDS_CLUSTER: Final = re.compile(r"\b(primary|master) +register\b")
 
 
@@ -70,6 +72,7 @@ class RenderedHosts:
         self.stack.hosts = list(self.by_inventory_name.values())
         self._set_services()
         self._leave_out_bystanders()
+        self._note_triggers()
         text = _text_of(self.stack.hosts)
         for name, host in self.by_inventory_name.items():
             self._name(host, described[name], text)
@@ -95,6 +98,9 @@ class RenderedHosts:
         red_hat = red_hat_hosts(self.stack.hosts)
         for name, host in self.by_inventory_name.items():
             at_boot, is_running = _service_states(event for event in self._run.events if event.host == name)
+            for states in (at_boot, is_running):
+                for unit in [unit for unit in states if unit.endswith(_TRIGGERS)]:
+                    del states[unit]
             for unit in [unit for unit in is_running if is_running[unit] and unit not in at_boot]:
                 is_packaged = program_of(unit) and not host.matching(f"*/systemd/system/{unit}.service")
                 if is_packaged and host.name not in red_hat:
@@ -110,6 +116,17 @@ class RenderedHosts:
             list_units(
                 host, STOPPED, *(unit for unit in at_boot if at_boot[unit] and is_running.get(unit) is False)
             )
+
+    def _note_triggers(self) -> None:
+        """Record each active timer or the like that has no file. The lab itself reports those that have one."""
+        for name, host in self.by_inventory_name.items():
+            at_boot, is_running = _service_states(event for event in self._run.events if event.host == name)
+            for unit in at_boot | is_running:
+                if not unit.endswith(_TRIGGERS) or not (at_boot.get(unit) or is_running.get(unit)):
+                    continue
+                if not host.matching(f"*/systemd/system/{re.sub(r'@.*[.]', '@.', unit)}"):
+                    yours = f"a task starts {unit}, whose file no task writes"
+                    self.stack.differ(self.stack.origin, yours, "the lab starts only services")
 
     def _add_other_starts(self, name: str, at_boot: dict[str, bool], is_running: dict[str, bool]) -> None:
         """Add units for the programs that a host runs without systemd, and for a Patroni that no task starts."""

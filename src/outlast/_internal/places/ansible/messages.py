@@ -25,7 +25,9 @@ def first_error(text: str) -> str:
 
 def hint_for_plugin(error: str) -> str:
     """Return how to get a plugin that an error calls missing, or "" for any other error."""
-    if re.search(r"collection|No (filter|test) named|lookup plugin|netaddr|jmespath", error):
+    if re.search(
+        r"(?<!block )(?<!flow )collection|No (filter|test) named|lookup plugin|netaddr|jmespath", error
+    ):
         return (
             "install the project's collections; 'pip install ansible netaddr jmespath' brings the usual ones"
         )

@@ -22,11 +22,13 @@ from outlast._internal.deployment.services import SERVERS, running, with_units
 from outlast._internal.deployment.templates import TEMPLATES_FILE
 from outlast._internal.lab.hosts.state import cache_folder
 from outlast._internal.places.ansible.doubts import Doubts
+from outlast._internal.places.ansible.guest.journal import HOSTS
 from outlast._internal.places.ansible.hosts import RenderedHosts
 from outlast._internal.places.ansible.installation import find_ansible
 from outlast._internal.places.ansible.messages import first_error, hint_for_plugin, place_of_error
 from outlast._internal.places.ansible.playbook import Playbook
 from outlast._internal.places.ansible.sealed_run import COLLECT_HINT, PlaybookRun, run_playbook
+from outlast._internal.places.ansible.unloaded import find_unloaded
 
 _SYSTEMS: Final = {"Debian": "Debian 12", "Rocky": "Rocky Linux 9"}
 
@@ -80,7 +82,7 @@ def render(playbook: Playbook, progress: Callable[[str], None]) -> RenderedPlayb
     _require_end(run, playbook)
     hosts = RenderedHosts(run, playbook.file, playbook.inventories[0])
     doubts = Doubts(run, hosts)
-    doubts.require_values()
+    doubts.require_values(playbook)
     hosts.stack.differences += [*doubts.differences(), *_guesses(run, playbook)]
     _require_server(hosts.stack, run)
     return RenderedPlaybook(hosts.stack, _templates(run, hosts))
@@ -100,13 +102,19 @@ def _require_end(run: PlaybookRun, playbook: Playbook) -> None:
     raise ConfigError(
         f"Ansible stopped: {reason}",
         file=place or playbook.file,
-        hint=f"{_hint_for_stop(reason, run)}\n{COLLECT_HINT}",
+        hint=f"{_hint_for_stop(reason, run, playbook)}\n{COLLECT_HINT}",
     )
 
 
-def _hint_for_stop(reason: str, run: PlaybookRun) -> str:
+def _hint_for_stop(reason: str, run: PlaybookRun, playbook: Playbook) -> str:
     if undefined := re.search(r"'(\w+)' is undefined", reason):
+        if not run.of_kind("absent", "unset") and (unloaded := find_unloaded(playbook, [undefined[1]])):
+            return f"{unloaded.explanation}\nadd {unloaded.option}"
         return f"add -e {undefined[1]}=VALUE"
+    if re.search(
+        r"YAML parsing failed|Syntax Error while loading YAML|unable to read either as JSON nor YAML", reason
+    ):
+        return "correct the YAML there; a real run of Ansible stops at the same error"
     if hint := hint_for_plugin(reason):
         return hint
     if re.search(r"(?i)pars.*inventory|inventory (source|plugin)", reason):
@@ -176,12 +184,17 @@ def _guesses(run: PlaybookRun, playbook: Playbook) -> Iterator[LabDifference]:
 
 def _templates(run: PlaybookRun, hosts: RenderedHosts) -> dict[str, str]:
     templates: dict[str, str] = {}
+    by_path_in_seal: dict[str, str] = {}
     for event in run.of_kind("wrote", "edited"):
+        path_in_seal = f"{HOSTS}/{event.host}{event.path}"
+        if event.kind == "edited":
+            by_path_in_seal.setdefault(path_in_seal, event.task)
+        elif event.text.startswith(f"{HOSTS}/"):  # a clone has copied it from another host
+            by_path_in_seal[path_in_seal] = by_path_in_seal.get(event.text, event.task)
+        else:
+            by_path_in_seal[path_in_seal] = event.text or event.task
         if host := hosts.by_inventory_name.get(event.host):
-            if event.kind == "wrote":
-                templates[host.name + event.path] = event.text or event.task
-            else:
-                templates.setdefault(host.name + event.path, event.task)
+            templates[host.name + event.path] = by_path_in_seal[path_in_seal]
     return templates
 
 

@@ -88,7 +88,7 @@ def find_ansible(repository: RepositoryFiles, is_workable: IsWorkable | None) ->
         Unreviewable("ansible", first.path, summary, step, holds_settings=bool(templates))
         for _, step in _collect_steps(repository, when)
     ]
-    sources = _playbooks_to_run(playbooks) if playbooks else _role_to_run(repository)
+    sources = _playbooks_to_run(playbooks, repository) if playbooks else _role_to_run(repository)
     if not sources:
         return found
     step = _render_step(sources, repository)
@@ -96,9 +96,10 @@ def find_ansible(repository: RepositoryFiles, is_workable: IsWorkable | None) ->
     return [replace(item, file=file) for item in (replace(found[0], kind="playbook", next_step=step), *found)]
 
 
-def _playbooks_to_run(playbooks: Sequence[RepositoryFile]) -> list[Path]:
+def _playbooks_to_run(playbooks: Sequence[RepositoryFile], repository: RepositoryFiles) -> list[Path]:
     """Return the main playbook, or else those that each deploy a step or a part of the cluster."""
-    best = min(playbooks, key=_rank_of_playbook)
+    roles = _cluster_roles(repository)
+    best = min(playbooks, key=lambda file: _rank_of_playbook(file, roles))
     if best.path.stem in _MAIN_NAMES or best.has(r"^- +(ansible\.builtin\.)?(import_playbook|include):"):
         return [best.path]
     siblings = [
@@ -134,10 +135,23 @@ def _render_step(sources: Sequence[Path], repository: RepositoryFiles) -> NextSt
     return NextStep(purpose, f"outlast assess {' '.join(map(argument, sources))} -i {inventory}")
 
 
-def _rank_of_playbook(file: RepositoryFile) -> tuple[int, ...]:
+def _cluster_roles(repository: RepositoryFiles) -> set[str]:
+    """Return the names of the roles that set up a cluster, or that may do so through another role."""
+    return {
+        file.path.parent.parent.name
+        for file in repository.files
+        if file.path.parent.name in ("tasks", "templates", "meta")
+        and (file.replicates or file.configures or file.has(r"(include|import)_role:|^dependencies:\s+-"))
+    }
+
+
+def _rank_of_playbook(file: RepositoryFile, cluster_roles: set[str]) -> tuple[int, ...]:
     name = file.path.stem.lower()
+    has_cluster_role = not cluster_roles.isdisjoint(re.findall(r"[\w.-]+", file.text))
+    includes_others = file.has(r"\b(import_playbook|include|(include|import)_tasks):")
     return (
         bool(_OTHER_PLAYBOOK.search(name)),
+        not (has_cluster_role or includes_others or file.replicates or file.configures),
         name not in _MAIN_NAMES,
         not re.search("deploy|install|setup|cluster", name),
         not file.mentions,

@@ -192,6 +192,9 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         module, files = self._stated.module, self._files
         if module == "file":
             files.set_state(arguments)
+            is_removal = arguments.get("state") == "absent"
+            if is_removal and not find_unknown(self._expressions, self._variables, strictly=True):
+                files.record("removed", full_path(path_in(arguments)))
         elif module == "template":
             self._render(arguments)
         elif "content" in arguments:
@@ -281,9 +284,10 @@ class ActionModule(ActionBase):  # type: ignore[misc]
                 command = Path(self._find_needle("files", command.split()[0])).read_text(errors="replace")
             except AnsibleError as error:
                 self._files.record("failed", text=str(error), names=("script",))
-        for script in map(self._files.locate, _RUN_FILE.findall(command)):
-            command += "\n" + script.read_text(errors="replace") if script.is_file() else ""
-        self._files.record("command", text=command)
+        scripts = tuple(path for path in _RUN_FILE.findall(command) if self._files.locate(path).is_file())
+        for path in scripts:
+            command += "\n" + self._files.locate(path).read_text(errors="replace")
+        self._files.record("command", text=command, names=scripts)
         follow_clone(command, HostFiles(self._files.host, self._task.get_path()))
 
     def _unknown_result(self) -> dict[str, Any]:

@@ -19,7 +19,7 @@ from ansible.template import Templar
 from .actions import COMMANDS, SERVICES, WRITERS, command_in, path_in_stated, target_of, undefined_in
 from .clones import follow_clone
 from .files import HostFiles, full_path
-from .journal import EventKind, PlaybookEvent, record
+from .journal import PACKAGE_MODULES, EventKind, PlaybookEvent, record
 from .tasks import CHANGE_VARIABLES, INCLUDES, registered_names, stated_task
 from .unknowns import STATED_NAMES, conditions_of, expressions_in, find_unknown, mark, want_secret
 
@@ -91,6 +91,10 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
         if outcome.get("results"):
             return  # each item was reported
         module = stated_task(task).module
+        if module in PACKAGE_MODULES and find_unknown(
+            conditions_of(task), self._variables(result._host, task), strictly=True
+        ):  # on a real host, it may bring back a deleted file
+            record(PlaybookEvent("module", result._host.name, task.get_path(), names=(module,)))
         if module not in (*WRITERS, *SERVICES, *COMMANDS, *INCLUDES, "sysctl") and not task.register:
             return
         # A task that was not run, such as initdb, may have made the file whose absence skipped this one.

@@ -6,8 +6,8 @@ import json
 import re
 from typing import Final
 
-from .files import HOSTS, HostFiles
-from .journal import WORK
+from .files import HostFiles
+from .journal import HOSTS, WORK
 
 _CLONE: Final = re.compile(r"(?m)^[^#\n]*(\bstandby\s+clone\b|\bpg_basebackup\s).*")
 

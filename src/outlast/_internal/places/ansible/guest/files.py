@@ -16,10 +16,9 @@ from typing import Any, Final
 
 from ansible.module_utils.parsing.convert_bool import boolean
 
-from .journal import CONTROLLER, VAULT, WORK, EventKind, PlaybookEvent, record
+from .journal import CONTROLLER, HOSTS, VAULT, WORK, EventKind, PlaybookEvent, record
 from .packaged import packaged_text
 
-HOSTS: Final = WORK / "hosts"
 PATH_ARGUMENTS: Final = ("path", "dest", "destfile", "name")
 _USUAL_DIRECTORY: Final = re.compile(
     r"/(tmp|opt|root|usr(/local)?/s?bin|var/lib/(postgresql|pgsql)|(etc|usr/lib)/systemd/system|etc/postgresql/\d+/\w+"

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final, Literal, TypedDict
 
 WORK: Final = Path("/outlast")
+HOSTS: Final = WORK / "hosts"
 COPIES: Final = "/project"
 """The prefix of the path of each of the user's files inside the seal."""
 UNKNOWN: Final = "OUTLAST_UNKNOWN_"
@@ -16,15 +17,17 @@ UNKNOWN: Final = "OUTLAST_UNKNOWN_"
 VAULT: Final = "outlast_vault_"
 """The start of the name of the only variable in the copy of an encrypted or huge file. Its value is the path."""
 CONTROLLER: Final = "localhost"
+PACKAGE_MODULES: Final = ("apt", "dnf", "dnf5", "yum", "package", "pip")
 
 EventKind = Literal[
     "host",  # path: its address; text: the same, or "" if it is made up; names: its names and addresses
     "wrote",  # the whole file; text: its template; names: the host's files that it is a copy of
     "edited",
     "directory",
+    "removed",  # by a task that is certain to run
     "packaged",  # an edit of a file that the playbook has not written
     "service",  # path: the unit; text: enabled, disabled, started or stopped
-    "command",  # text: a command that was not run
+    "command",  # text: a command that was not run; names: the scripts that it runs, whose text follows
     "module",  # text: the arguments of a task that was not run; names: its module
     "undefined",  # text: the variable
     "unset",  # names: the variables that a task could not set; text: the error
