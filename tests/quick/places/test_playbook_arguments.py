@@ -35,7 +35,7 @@ def _in_own_project(tmp_path, monkeypatch):
         ("assess site.yml -i inventory -e hunter2", "expected NAME=VALUE"),
         ("assess roles -i inventory", "not a playbook"),
         ("assess roles/db/tasks/main.yml -i inventory --review-only", "not a playbook"),
-        ("assess site.yml site.yml -i inventory", "exactly one playbook"),
+        ("assess site.yml later.yml -i inventory", "later.yml: no such file"),
         ("assess site.yml -i inventory --in-place", "cannot be combined with --in-place"),
         ("import site.yml -i inventory", "requires --hosts"),
     ],
