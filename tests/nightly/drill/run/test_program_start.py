@@ -11,10 +11,11 @@ from outlast._internal.results.history.rehearsal import read_stages
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
 
 SERVICE = """
-import http.server, os, psycopg
+import http.server, os, time, psycopg
 class Shop(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         print("cookie", self.headers["Cookie"], "key", os.environ.get("SHOP_SECRET"))
+        time.sleep(float(os.environ.get("SHOP_DELAY", 0)))
         table = {"/orders": "started_orders", "/visit": "started_sessions"}.get(self.path)
         if table and (self.headers["Cookie"] or self.path == "/visit"):
             with psycopg.connect(os.environ["DATABASE_URL"]) as db:
@@ -133,3 +134,34 @@ async def test_a_sidecar_that_exits_later_is_no_fault_of_the_program(run):
     )
     assert result.verdict == "invalid"
     assert result.report().check("experiment").summary.startswith("the sidecar cache exited with code 4")
+
+
+BUSY_WORKER = """
+import os, time, psycopg
+while True:
+    try:
+        with psycopg.connect(os.environ["DATABASE_URL"], autocommit=True, connect_timeout=2) as db:
+            db.execute("INSERT INTO started_orders SELECT")
+            for number in range(10**9):
+                db.execute("SELECT 1" if number % 100 else "INSERT INTO started_orders SELECT")
+    except psycopg.Error:
+        time.sleep(0.2)
+"""
+
+
+@pytest.mark.parametrize(("has_login", "verdict"), [(False, "unknown"), (True, "pass")])
+async def test_a_busy_worker_does_not_hide_a_form_that_only_redirects(run, has_login, verdict):
+    command = {
+        "setup": TABLES,
+        "argv": [sys.executable, "-c", SERVICE],
+        "env": {"SHOP_DELAY": "0.05"},
+        "processes": {"worker": [sys.executable, "-c", BUSY_WORKER]},
+        **({"login": post("/enter")} if has_login else {}),
+        "http": post("/orders"),
+    }
+    timeline = [{"at": 4, "fault": "host_power_off", "on": "primary", "heal": 6}]
+    document = {"workload": {"command": command}, "timeline": timeline, "duration": 90, "until": "recovered"}
+    result = await run(json.dumps({**document, "checks": {"outage_s": 60}}))
+    outage = result.report().check("outage")
+    assert outage.verdict == verdict, outage.summary
+    assert ("kept redirecting" in outage.summary) != has_login

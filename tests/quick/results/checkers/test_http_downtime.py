@@ -83,6 +83,25 @@ def test_each_url_is_down_until_it_succeeds_steadily(history_of, stories, verdic
     assert text in finding.summary
 
 
+@pytest.mark.parametrize(
+    ("form", "redirecting", "verdict"),
+    [
+        ("." * 300, (1,), "unknown"),
+        (BEFORE + "se" + "." * 248, (1,), "unknown"),
+        ("." * 300, (), "pass"),
+        (BEFORE + "e" * 25 + "." * 225, (1,), "unknown"),
+        ("." * 55 + "e" * 40 + "." * 205, (1,), "pass"),
+    ],
+    ids=["idle", "idle and disturbed", "status stated", "back before the cluster", "down with the cluster"],
+)
+def test_a_form_that_redirects_while_the_cluster_is_down_cannot_pass(history_of, form, redirecting, verdict):
+    history = history_of(SOUND, form)
+    history = replace(history, programs=(replace(history.programs[0], redirecting=redirecting),))
+    finding = checked(history)
+    assert finding.verdict == verdict, finding.summary
+    assert ("GET /1 kept redirecting" in finding.summary) == (verdict == "unknown")
+
+
 def test_requests_do_not_hide_the_operations_that_the_program_reports(history_of):
     finding = checked(history_of(SOUND, reported=BEFORE + "e" * 250))
     assert (finding.verdict, round(finding.value)) == ("fail", 25)

@@ -344,6 +344,11 @@ class ProgramSession:
             last_lines=tuple(self._rehearsal.last_lines()),
             steady_state=self._activity.recorded(first_fault_ns(history)) if self._activity else None,
             requests=http_settings.labels(settings.http),
+            redirecting=tuple(
+                key
+                for key, survey in sorted(self._rehearsal.surveys.items())
+                if survey.location and not settings.http[key].status
+            ),
         )
         if self._activity and self._printed and history.faults:
             history, record = self._printed.completed(history, record, self._activity.since_ns)

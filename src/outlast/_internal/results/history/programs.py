@@ -103,6 +103,7 @@ class ProgramRecord:
         assistance: A description of any help that Outlast gave the program and that may have hidden a bug.
         printed_errors: The errors that the program printed repeatedly after the first fault.
         comparison: How the end of the run compares with a control run, if there was one.
+        redirecting: The indices of the ``requests`` that redirect, although the user stated no status for them.
     """
 
     workload: str
@@ -125,3 +126,4 @@ class ProgramRecord:
     assistance: str = ""
     printed_errors: tuple[ErrorSeries, ...] = ()
     comparison: ControlComparison | None = None
+    redirecting: tuple[int, ...] = ()

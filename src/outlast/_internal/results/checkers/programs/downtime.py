@@ -405,11 +405,16 @@ def _while_running(history: History, work_ns: I64) -> History:
     return replace(history, end_ns=min(last_ns, history.end_ns)) if has_followed else history
 
 
-def _cluster_back_ns(history: History, record: ProgramRecord, gap: _Gap) -> int | None:
-    """Return when the cluster's own downtime within a gap ended, or None if it is not known to have ended."""
-    times = record.writable_ns or [
+def writable_times_ns(history: History, record: ProgramRecord) -> Sequence[int]:
+    """Return when Outlast's own writes on new connections committed."""
+    return record.writable_ns or [
         attempt.end_ns for attempt in history.connections if attempt.outcome == "committed"
     ]
+
+
+def _cluster_back_ns(history: History, record: ProgramRecord, gap: _Gap) -> int | None:
+    """Return when the cluster's own downtime within a gap ended, or None if it is not known to have ended."""
+    times = writable_times_ns(history, record)
     if not times or (times[-1] < gap.end_ns - _IDLE_NS):
         return None
     pauses = [

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
+from itertools import pairwise
 from typing import Final
 
 import numpy as np
@@ -12,7 +13,7 @@ from outlast._internal.base.wording import plural
 from outlast._internal.results.checkers.availability.outage import availability
 from outlast._internal.results.checkers.base import Finding, Verdict, worst
 from outlast._internal.results.checkers.programs.control import with_comparison
-from outlast._internal.results.checkers.programs.downtime import ProgramOutage
+from outlast._internal.results.checkers.programs.downtime import ProgramOutage, writable_times_ns
 from outlast._internal.results.checkers.programs.requests import record_of
 from outlast._internal.results.checkers.programs.starvation import invalidate_as_starved, starved_requests
 from outlast._internal.results.history.history import History
@@ -41,6 +42,9 @@ _NOTICEABLE_NS: Final = 3 * NS_PER_S
 
 The run is invalid if the requests stopped more than this long before the workload ended.
 """
+_MARGIN_NS: Final = NS_PER_S
+"""How much shorter than the pause in Outlast's own writes an outage may be, at either end."""
+_REDIRECTS_MIN: Final = 3
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,6 +85,12 @@ class ServiceOutage(ProgramOutage):
             summary = (
                 "no request failed, waited or committed anything while the cluster was down, so the URLs may not "
                 "use the primary; give one that does"
+            )
+            return replace(finding, verdict=Verdict.UNKNOWN, summary=summary)
+        if verdict is Verdict.PASS and (label := self._idle_redirect(history)):
+            summary = (
+                f"{label} kept redirecting while the cluster was down, so its redirect proves no work; check the "
+                "login and the form's fields, or state its status if it hands its work to another process"
             )
             return replace(finding, verdict=Verdict.UNKNOWN, summary=summary)
         return _with_details(finding, availability=availability(history, self.workload, lasting=False))
@@ -132,6 +142,25 @@ class ServiceOutage(ProgramOutage):
         has_committed = (ops.f_is(commit_function(self.workload)) & (ops.invoke_ns >= history.start_ns)).any()
         pauses_ns = np.diff(record_of(history, self.workload).writable_ns)
         return is_undisturbed and not has_committed and bool((pauses_ns > _NOTICEABLE_NS).any())
+
+    def _idle_redirect(self, history: History) -> str:
+        """Return the label of a form that redirected as usual while nothing could be committed, or "".
+
+        The rehearsal may miss such a form, because the traffic of a busy worker coincides with every request.
+        """
+        ops, record = history.ops, record_of(history, self.workload)
+        is_ok = ops.outcome_is(Outcome.OK)
+        is_commit = is_ok & ops.f_is(commit_function(self.workload))
+        for start_ns, end_ns in pairwise(writable_times_ns(history, record)):
+            if end_ns - start_ns <= _NOTICEABLE_NS:
+                continue
+            is_inside = (ops.invoke_ns > start_ns + _MARGIN_NS) & (ops.complete_ns < end_ns - _MARGIN_NS)
+            if (is_inside & is_commit).any():
+                continue
+            for key in record.redirecting:
+                if (is_inside & is_ok)[requests_to(ops, self.workload, key)].sum() >= _REDIRECTS_MIN:
+                    return record.requests[key]
+        return ""
 
 
 def _as_answered(history: History, requests: Mask) -> History:
