@@ -43,7 +43,7 @@ NOT_RUN = {
     "outlast credentials": "it only prints passwords; tests/nightly/frontends/test_command_examples.py runs it",
     "outlast init": "it needs the reader's project; tests/quick/assess/test_first_file.py tests it",
     "outlast assess prod/ --": "it needs the reader's project; tests/nightly/assess tests it",
-    "outlast assess outlast.yaml --only": "it is a finding's; tests/quick/assess/scripted/test_ci_reports.py runs one",
+    "outlast assess outlast.yaml --only": "it is a finding's; tests/ci/assess/scripted/test_ci_reports.py runs one",
     "outlast assess site.yml -i inventory --rto": "it takes minutes; its page reviews the same playbook",
     "outlast collect": "it needs hosts to read; tests/nightly/deployment/test_collect.py tests it",
     "outlast assess prod --rto": "it needs a collected directory; tests/real/test_fix.py tests it",

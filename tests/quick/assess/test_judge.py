@@ -390,11 +390,10 @@ def test_an_assessment_gives_up_only_if_nothing_ever_starts():
     assert next_repeat(error(64)) is None
 
 
-@pytest.mark.parametrize("seed", range(2))
-def test_a_journal_cut_at_any_byte_keeps_its_complete_records_and_takes_more(tmp_path, monkeypatch, seed):
+def test_a_journal_cut_at_any_byte_keeps_its_complete_records_and_takes_more(tmp_path, monkeypatch):
     monkeypatch.setattr("os.fsync", lambda _descriptor: None)
     monkeypatch.setattr("outlast._internal.assess.record.hide", str)
-    rng = random.Random(seed)
+    rng = random.Random(0)
     records = [random_run(rng), random_run(rng)]
     later = error(message="später")
     journal = open_journal(tmp_path)

@@ -13,6 +13,7 @@ from pathlib import Path
 import click
 import pytest
 from program import outlast_in_process
+from scripted_assessment import skip_the_start
 from sound_files import PATRONI, edited, write
 
 from outlast._internal.assess.planning.hints import is_workable
@@ -330,7 +331,8 @@ def test_a_compose_file_is_described_with_the_scripts_that_it_builds_in():
 
 
 @pytest.mark.parametrize(("case", "way"), [("compose", "--compose compose.yml"), ("autobase", "--in-place")])
-def test_a_translation_begins_by_naming_the_way_to_test_the_real_thing(case, way):
+def test_a_translation_begins_by_naming_the_way_to_test_the_real_thing(case, way, monkeypatch):
+    skip_the_start(monkeypatch)
     write(Path(), files := CASES[case][0])
     for sources in (files, ["."]):
         assert way in " ".join(outlast_in_process("assess", *sources, "--dry-run").err.split())

@@ -7,6 +7,7 @@ import shutil
 import pytest
 from checkout import CHECKOUT
 from rich.console import Console
+from scripted_assessment import skip_the_start
 from scripted_labs import Happening, ScriptedLabs, report_of
 
 import outlast
@@ -110,7 +111,8 @@ async def test_two_failures_never_get_opposite_advice(assess, monkeypatch, has_r
 
 
 @pytest.mark.parametrize(("restart", "is_restarted"), [(None, True), ("on-failure", True), ("no", False)])
-def test_a_translation_restarts_patroni_only_if_its_unit_does(tmp_path, restart, is_restarted):
+def test_a_translation_restarts_patroni_only_if_its_unit_does(tmp_path, monkeypatch, restart, is_restarted):
+    skip_the_start(monkeypatch)
     files = shutil.copytree(CHECKOUT / "tests/support/stacks/patroni-loose", tmp_path / "files")
     (files / "haproxy.cfg").unlink()  # HAProxy may not be installed
     if restart:
