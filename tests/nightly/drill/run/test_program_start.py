@@ -28,8 +28,8 @@ class Shop(http.server.BaseHTTPRequestHandler):
 http.server.ThreadingHTTPServer.request_queue_size = 100
 http.server.ThreadingHTTPServer(("127.0.0.1", 8000), Shop).serve_forever()
 """
-TABLES = (
-    "psql -qc 'CREATE TABLE IF NOT EXISTS started_orders (); CREATE TABLE IF NOT EXISTS started_sessions ()'"
+TABLES = "psql -q" + "".join(
+    f" -c 'CREATE TABLE IF NOT EXISTS started_{name} ()'" for name in ("orders", "sessions", "beats")
 )
 REDIS = "redis-server --port 56379 --save ''"
 
@@ -103,7 +103,7 @@ async def test_a_program_with_a_sidecar_a_file_of_variables_and_a_login_works(ru
             ["extension no_such is missing"],
         ),
         ({"http": post("/orders")}, "requests", ["only redirects (HTTP 302 to /home), and does no work"]),
-        ({"http": post("/visit")}, "database", ["stores nothing but sessions"]),
+        ({"http": post("/visit")}, "database", ["no write of data depends on POST", "started_sessions"]),
         (
             {"http": post("/static")},
             "database",
@@ -141,27 +141,74 @@ import os, time, psycopg
 while True:
     try:
         with psycopg.connect(os.environ["DATABASE_URL"], autocommit=True, connect_timeout=2) as db:
-            db.execute("INSERT INTO started_orders SELECT")
             for number in range(10**9):
-                db.execute("SELECT 1" if number % 100 else "INSERT INTO started_orders SELECT")
+                db.execute("SELECT 1" if number % 20 else "INSERT INTO started_beats SELECT")
+                time.sleep(0.001)
     except psycopg.Error:
         time.sleep(0.2)
 """
+SCRIPT = """
+import http.client, sys, time
+while True:
+    connection = http.client.HTTPConnection("localhost", 8000)
+    connection.request("POST", "/orders", headers={"Cookie": sys.argv[1]})
+    connection.getresponse().read()
+    time.sleep(0.2)
+"""
+BESIDE_A_WORKER = {
+    "env": {"SHOP_DELAY": "0.05"},
+    "processes": {"worker": [sys.executable, "-c", BUSY_WORKER]},
+}
 
 
-@pytest.mark.parametrize(("has_login", "verdict"), [(False, "unknown"), (True, "pass")])
-async def test_a_busy_worker_does_not_hide_a_form_that_only_redirects(run, has_login, verdict):
+def script(cookie):
+    processes = {**BESIDE_A_WORKER["processes"], "web": [sys.executable, "-c", SERVICE]}
+    argv = [sys.executable, "-c", SCRIPT, cookie]
+    return {"processes": processes, "wait_for_port": 8000, "argv": argv, "start_timeout": 20}
+
+
+@pytest.mark.parametrize(
+    ("command", "text"),
+    [
+        ({"http": post("/orders"), "login": post("/enter")}, "they cause: insert started_orders"),
+        ({"http": {**post("/orders"), "status": 302}}, "no write of data depends on POST"),
+        ({"http": post("/visit")}, "no write of data depends on POST"),
+        ({"http": post("/static")}, "no write of data depends on POST"),
+        ({"http": post("/static"), "must_write": False}, "your program commits: insert started_beats"),
+        (script("id=1"), "they cause: insert started_orders"),
+        (script(""), "no write of data depends on the load script"),
+    ],
+    ids=[
+        "works",
+        "stated status",
+        "only sessions",
+        "error page",
+        "only reads",
+        "script",
+        "script is turned away",
+    ],
+)
+async def test_the_writes_of_a_worker_do_not_count_for_the_requests(run, command, text):
+    result = await run(drill(**{**BESIDE_A_WORKER, **command}))
+    stages = read_stages(result.folder)
+    is_refused = text.startswith("no write")
+    assert [stage.has_failed for stage in stages if text in stage.text] == [is_refused], stages
+    assert bool(result.history.faults) != is_refused
+
+
+@pytest.mark.alone
+@pytest.mark.parametrize(("path", "verdict"), [("/nothing", "unknown"), ("/visit", "pass")])
+async def test_a_form_that_keeps_redirecting_during_an_outage_prevents_a_pass(run, path, verdict):
     command = {
+        **BESIDE_A_WORKER,
         "setup": TABLES,
         "argv": [sys.executable, "-c", SERVICE],
-        "env": {"SHOP_DELAY": "0.05"},
-        "processes": {"worker": [sys.executable, "-c", BUSY_WORKER]},
-        **({"login": post("/enter")} if has_login else {}),
-        "http": post("/orders"),
+        "login": post("/enter"),
+        "http": [post("/orders"), post(path)],
     }
     timeline = [{"at": 4, "fault": "host_power_off", "on": "primary", "heal": 6}]
     document = {"workload": {"command": command}, "timeline": timeline, "duration": 90, "until": "recovered"}
     result = await run(json.dumps({**document, "checks": {"outage_s": 60}}))
     outage = result.report().check("outage")
     assert outage.verdict == verdict, outage.summary
-    assert ("kept redirecting" in outage.summary) != has_login
+    assert ("/nothing kept redirecting" in outage.summary) == (verdict == "unknown")

@@ -41,11 +41,17 @@ _FINISH_NS: Final = NS_PER_S
 
 
 class HttpStart(NamedTuple):
-    """How the requests begin. ``report`` receives each step of the start."""
+    """How the requests begin.
+
+    Attributes:
+        report: Receives each step of the start.
+        is_paused: Returns whether the requests that should write are left out for the moment.
+    """
 
     login: Sequence[Request] = ()
     report: Callable[[WorkerReport], None] = lambda _report: None
     is_lab: bool = False
+    is_paused: Callable[[], bool] = lambda: False
 
 
 class HttpClient:
@@ -69,7 +75,7 @@ class HttpClient:
         responses: Path | None = None,
         start: HttpStart | None = None,
     ) -> None:
-        login, report, is_lab = start or HttpStart()
+        login, report, is_lab, self._is_paused = start or HttpStart()
         self._addresses = sorted({request.address for request in (*login, *requests)})
         self._login = LoginSession(login, variables, timeout_s)
         self._surveyor = UrlSurveyor(requests, timeout_s, is_lab=is_lab)
@@ -136,6 +142,8 @@ class HttpClient:
 
     def _send(self, number: int) -> None:
         key = (number - 1) % len(self._requests)
+        if self._is_paused() and not self._requests[key].only_reads:
+            return
         exchange = Exchange(self._requests[key], self._login.visitor(number), self._timeout_s)
         self._waiting[exchange] = client = self._free.pop()
         self._recorder.invoke(client, self._function, number, exchange.sent_ns, key)

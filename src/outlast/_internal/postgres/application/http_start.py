@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.postgres.application.http_exchange import is_listening
 from outlast._internal.postgres.application.http_settings import Request, labels
-from outlast._internal.postgres.application.login_pages import ends_at_login, is_login_url
+from outlast._internal.postgres.application.login_pages import ends_at_login, is_login_url, path_of
 from outlast._internal.postgres.application.worker_reports import UrlSurvey
 from outlast._internal.results.history.http import (
     STREAK_MIN,
@@ -121,22 +121,28 @@ def describe_survey(survey: UrlSurvey) -> str:
 def idle_reason(request: Request, survey: UrlSurvey, *, has_login: bool) -> str:
     """Return why a URL's successes prove nothing about the program, or "" if they may."""
     seen = f"(HTTP {survey.status} to {survey.location})"
+    log_in = "Check that the login succeeds" if has_login else "Add the requests that log in under login"
     if survey.shows_login and not ends_at_login(request.url):
         if survey.location:
-            return f"only redirects to a login form {seen}. {_LOG_IN}"
+            return f"only redirects to a login form {seen}. {log_in}"
         is_wanted = request.only_reads and (is_login_url(request.url) or not has_login)
         if not is_wanted and not request.status:
-            return f"answers with a login form. {_LOG_IN}"
-    if survey.location and survey.queries is False and not request.status:
+            return f"answers with a login form. {log_in}"
+    if survey.queries is False and is_unstated_redirect(request, survey):
         return (
-            f"only redirects {seen}, and does no work in the database. Add the requests that log in under login, "
-            "or state the status if it hands its work to another process"
+            f"only redirects {seen}, and does no work in the database. {log_in}. "
+            "If it hands its work to another process, state its status"
         )
     return ""
 
 
-def is_fruitless(request: Request, survey: UrlSurvey, writes: Collection[str]) -> bool:
-    """Return whether a form redirects although the program stores nothing, or nothing but its visitors' sessions."""
-    if request.only_reads or not survey.location:
-        return False
-    return all("session" in change.lower() for change in writes) and not is_login_url(request.url)
+def is_unstated_redirect(request: Request, survey: UrlSurvey) -> bool:
+    """Return whether a request that should write redirects, and the user has not said that it does."""
+    return bool(survey.location) and not (request.only_reads or request.status)
+
+
+def shows_work(change: str, writers: Sequence[Request]) -> bool:
+    """Return whether a change would show that requests work. A visitor who is turned away may get a session too."""
+    if "session" not in change.lower():
+        return True
+    return any(is_login_url(request.url) or "session" in path_of(request.url).lower() for request in writers)

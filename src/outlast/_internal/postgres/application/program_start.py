@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -18,15 +19,21 @@ from outlast._internal.postgres.application.activity import ActivityWatch
 from outlast._internal.postgres.application.http_settings import labels
 from outlast._internal.postgres.application.recorded import own_attempts, reported_ns
 from outlast._internal.postgres.application.rehearsal import ProgramRehearsal
+from outlast._internal.postgres.application.request_writes import PauseExperiment
 from outlast._internal.postgres.application.settings import ProgramSettings
 from outlast._internal.postgres.application.watch import CommitWatch
 from outlast._internal.postgres.clients.own_program import ENDED
 from outlast._internal.results.checkers.programs.losses import listed
-from outlast._internal.results.history.op import Ops
+from outlast._internal.results.history.http import http_ops
+from outlast._internal.results.history.op import NEVER, Ops, Outcome
 from outlast._internal.results.history.rehearsal import StageName
 
 _POLL_S: Final = 0.1
 _WORK_TIMEOUT_S: Final = 10.0
+_REMINDER_S: Final = 30.0
+"""When to say what a slow start is waiting for."""
+_SCRIPT_TIMEOUT_S: Final = 45.0
+"""How long a load script may take to write. It may still be waiting for its port, or starting its users."""
 _LATE_S: Final = 2.0
 """How long after a job's interval its work may take to show."""
 _START_UP_COMMITS: Final = 4
@@ -62,6 +69,7 @@ class ProgramStart:
         """
         settings, deadline = self._settings, deadline_ns(timeout_s)
         limit = f"{timeout_s:.0f} s (workload.{self._config.workload}.start_timeout)"
+        reminder_ns = deadline_ns(_REMINDER_S)
         while True:
             self._rehearsal.follow_worker()
             ops = self._recent_ops()
@@ -76,19 +84,31 @@ class ProgramStart:
                 raise self._failure(self._http_stage(), f"after {limit}, {unready.reason}")
             if now_ns() > deadline:
                 raise self._failure(StageName.PROGRAM, f"your program {self._idleness()} within {limit}")
+            if now_ns() > reminder_ns:
+                reminder_ns = NEVER
+                reason = unready.reason if unready else f"your program {self._idleness()}"
+                self._rehearsal.show_wait(f"waiting for up to {limit}; so far, {reason}")
             await asyncio.sleep(_POLL_S)
         self._check_urls()
 
-    async def wait_for_work(self, activity: ActivityWatch | None) -> None:
-        """Wait until the requests have led to work in the database. Without ``activity``, that is not checked."""
+    async def wait_for_work(self, activity: ActivityWatch | None, pause_file: Path | None) -> None:
+        """Wait until the requests have led to work in the database.
+
+        Args:
+            activity: Without it, the work is not checked.
+            pause_file: The file that pauses the requests. Without it, their writes are not told from the others.
+        """
         since_ns = now_ns()
-        deadline = deadline_ns(max(scaled(_WORK_TIMEOUT_S), (self._settings.learn or 0) + _LATE_S))
-        has_only_requests = self._settings.http and not own_attempts(self._recent_ops(), self._config).any()
+        deadline = self._work_deadline_ns()
+        has_reports = own_attempts(self._recent_ops(), self._config).any()
+        has_only_requests = self._settings.http and not has_reports
         while activity and has_only_requests and (problem := self._lack_of_work(activity, since_ns)):
             if now_ns() > deadline:
                 raise self._failure(StageName.DATABASE, problem)
             self.check_running()
             await asyncio.sleep(_POLL_S)
+        if activity and self._watch and pause_file and not has_reports:
+            await self._prove_writes(self._watch, pause_file)
         if self._watch is None:
             self._rehearsal.note(StageName.DATABASE, "not observed on an attached cluster")
         elif writes := self._writes():
@@ -103,25 +123,48 @@ class ProgramStart:
         if _first_failure(ops := self._recent_ops()):
             raise self._exited(ops)
 
+    async def _prove_writes(self, watch: CommitWatch, pause_file: Path) -> None:
+        """Check that some write depends on the requests that should write, or on the load script."""
+        settings, ops = self._settings, self._recent_ops()
+        writers = [request for request in settings.http if not request.only_reads]
+        if writers:
+            sender = " or ".join(labels(writers))
+            is_answered = http_ops(ops, self._config.workload) & ops.outcome_is(Outcome.OK)
+            since_ns, deadline = int(ops.invoke_ns[is_answered].min()), self._work_deadline_ns()
+        elif settings.has_load_script:
+            sender = "the load script in argv"
+            since_ns = now_ns()
+            deadline = max(self._work_deadline_ns(), deadline_ns(settings.start_timeout or _SCRIPT_TIMEOUT_S))
+        else:
+            return
+        counts = partial(http_start.shows_work, writers=writers)
+        experiment = PauseExperiment(watch, pause_file, counts, self.check_running)
+        with watch.decoding_more():
+            caused = await experiment.caused_changes(since_ns, deadline)
+        if not caused:
+            others = f" (your program commits: {listed(list(self._writes()))})" if self._writes() else ""
+            raise self._failure(
+                StageName.DATABASE,
+                f"no write of data depends on {sender}{others}. Check the login and the requests' fields. If the "
+                "requests only read, or if other work makes the same changes, set must_write to false",
+            )
+        self._rehearsal.note(StageName.REQUESTS, f"a pause shows that they cause: {listed(caused)}")
+
+    def _work_deadline_ns(self) -> int:
+        return deadline_ns(max(scaled(_WORK_TIMEOUT_S), (self._settings.learn or 0) + _LATE_S))
+
     def _lack_of_work(self, activity: ActivityWatch, since_ns: int) -> str:
         """Return why the requests prove nothing, or "". The few writes of the start-up and the login do not count."""
-        requests, surveys = self._settings.http, self._rehearsal.surveys
         writes = []
         for change, times in self._writes().items():
             if len(times) > _START_UP_COMMITS or times[-1] > since_ns:
                 writes.append(change)
-        has_queries = any(survey.queries for survey in surveys.values())
+        has_queries = any(survey.queries for survey in self._rehearsal.surveys.values())
         if not (writes or has_queries or activity.read_tables(since_ns)):
             return (
                 "no request and no process of your program uses the database, so a failure would test nothing. "
                 "Give a URL that writes to it, or set learn to the interval of your rarest job"
             )
-        for key, label in enumerate(labels(requests)):
-            if http_start.is_fruitless(requests[key], surveys[key], writes):
-                return (
-                    f"{label} only redirects, and your program stores nothing{' but sessions' if writes else ''}. "
-                    "Check the login and the form's fields"
-                )
         return ""
 
     def _unready(self, ops: Ops) -> http_start.Unready | None:

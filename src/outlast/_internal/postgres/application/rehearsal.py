@@ -61,6 +61,10 @@ class ProgramRehearsal:
         self.passed.append(name)
         append_stage(self._folder, RehearsalStage(name, redacted_log(text, self._secrets)))
 
+    def show_wait(self, text: str) -> None:
+        """Record what the program's start is waiting for."""
+        append_stage(self._folder, RehearsalStage(StageName.PROGRAM, redacted_log(text, self._secrets)))
+
     def follow_worker(self) -> None:
         """Take in what the worker has reported. Raises ProgramNotStartedError if that is a failure."""
         for document in self._files.new_records(self._reports):

@@ -96,6 +96,7 @@ class ProgramSession:
         )
         self._control = self._printed.control if self._printed else None
         self._drain_file = self._host.folder / f"{config.name}{worker.DRAIN_SUFFIX}"
+        self._pause_file = self._drain_file.with_suffix(worker.PAUSE_SUFFIX)
         self._is_drained = True
         self._awaits_parts = False
         """Whether to wait for each of the program's activities to recover.
@@ -151,6 +152,7 @@ class ProgramSession:
         self._log.unlink(missing_ok=True)
         shutil.rmtree(self._host.folder / private_directory.STORE, ignore_errors=True)
         self._drain_file.unlink(missing_ok=True)
+        self._pause_file.unlink(missing_ok=True)
         primary = (await self._cluster.view()).primary or self._cluster.spec.nodes[0].name
         if self._watch:
             self._name.follow(primary)
@@ -177,7 +179,11 @@ class ProgramSession:
         must_work = first_fault_s is not None or self._control is not None
         start = ProgramStart(self._config, self._settings, self._rehearsal, self._watch, self._recent_ops)
         await start.wait(self._start_timeout_s, must_work=must_work)
-        await start.wait_for_work(self._activity if must_work else None)
+        is_rehearsed = self._control is not None and first_fault_s is not None
+        must_prove = self._settings.must_write and not is_rehearsed
+        await start.wait_for_work(
+            self._activity if must_work else None, self._pause_file if must_prove else None
+        )
         await self._learn(first_fault_s)
         if first_fault_s is not None:
             start.check_running()
@@ -347,7 +353,7 @@ class ProgramSession:
             redirecting=tuple(
                 key
                 for key, survey in sorted(self._rehearsal.surveys.items())
-                if survey.location and not settings.http[key].status
+                if http_start.is_unstated_redirect(settings.http[key], survey)
             ),
         )
         if self._activity and self._printed and history.faults:

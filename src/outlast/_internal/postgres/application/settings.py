@@ -162,6 +162,12 @@ COMMAND: Final = (
         "a file in which a drill without faults records the program, and with which a drill with faults compares it",
     ),
     *http_settings.PARAMETERS,
+    Parameter(
+        "must_write",
+        "bool",
+        None,
+        "require a write that depends on the requests other than GET, or on a load script; true if not set",
+    ),
     *SHARED,
     Parameter(
         "acked_ids",
@@ -204,6 +210,7 @@ class ProgramSettings:
     login: Sequence[http_settings.Request] = ()
     http_rate: float = 0
     http_timeout: float = http_settings.TIMEOUT_S
+    must_write: bool = True
     setup: Sequence[Command] = ()
     start_timeout: float | None = None
     learn: float | None = None
@@ -236,7 +243,16 @@ class ProgramSettings:
         for name in ("http_rate", "http_timeout", "login"):
             if name in given:
                 raise ConfigError("requires http, the requests to send", key=f"workload.{workload}.{name}")
+        if "must_write" in given and not settings.has_load_script:
+            raise ConfigError(
+                "requires http, or a load script with wait_for_port", key=f"workload.{workload}.must_write"
+            )
         return settings
+
+    @property
+    def has_load_script(self) -> bool:
+        """Whether ``argv`` sends the requests, to a server among the ``processes``."""
+        return bool(self.wait_for_port and self.processes and not self.http)
 
     @property
     def commands(self) -> list[Sequence[str]]:

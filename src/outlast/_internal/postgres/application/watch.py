@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import threading
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
@@ -84,6 +85,8 @@ class CommitWatch:
 
         For each change, at most one time is recorded per primary and sampling interval.
         """
+        self.seen_until_ns = 0
+        """The time up to which ``work_ns`` is known."""
 
     async def start(self) -> None:
         """Start sampling, and return once the primary's WAL is being copied. Raises HarnessError."""
@@ -106,6 +109,15 @@ class CommitWatch:
             await wait_for(trouble, _START_TIMEOUT_S, "access to the primary's WAL")
         except ClusterError as error:
             raise HarnessError(error.message) from None
+
+    @contextlib.contextmanager
+    def decoding_more(self) -> Iterator[None]:
+        """Decode more commits during the block, so that a busy worker's do not crowd out the others."""
+        usual, self.live_commits_max = self.live_commits_max, COMPARED_COMMITS_MAX
+        try:
+            yield
+        finally:
+            self.live_commits_max = usual
 
     async def stop(self) -> None:
         """Stop sampling."""
@@ -211,6 +223,7 @@ class CommitWatch:
                         recorder.complete(
                             0, recorder.tag(Outcome.OK, term.node, term.wal.timeline), 0, now_ns()
                         )
+                    self.seen_until_ns = max(self.seen_until_ns, term.samples[-1].at_ns)
         self.sampler.copy_wal(is_last=True)
 
     def _new_work(self, term: Term, decoder: Decoder) -> list[int]:
@@ -226,7 +239,7 @@ class CommitWatch:
                 xids.append(commit.xids[0])
                 for change, count in commit.rows:
                     rows[change] += count
-                if len(xids) == self.live_commits_max:  # these stand for the rest of the interval
+                if len(xids) >= self.live_commits_max:  # these stand for the rest of the interval
                     scale, decoder.lsn = (term.wal.end - start) / (decoder.lsn - start), term.wal.end
                     break
         for change, count in rows.items():

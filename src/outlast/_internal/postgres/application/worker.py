@@ -18,7 +18,7 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import replace
 from pathlib import Path
@@ -53,6 +53,8 @@ RESPONSES_SUFFIX: Final = ".responses"
 The drain file tells the worker to stop the requests, and also the main process once the file has any content. The
 worker writes its samples of the application's processes to the second, and the traits of its responses to the third.
 """
+PAUSE_SUFFIX: Final = ".pause"
+"""The suffix of the file that pauses the requests that should write, or else the main process."""
 PREPARED_SUFFIX: Final = ".prepared"
 """The suffix of the file in which a ``--setup`` process that stays writes its PID, once the set-up has succeeded."""
 
@@ -195,7 +197,10 @@ def _sending_requests(
         env,
         file.with_suffix(RESPONSES_SUFFIX) if application["describes_responses"] else None,
         HttpStart(
-            [Request(*fields) for fields in application["login"]], report, bool(application["runtime"])
+            [Request(*fields) for fields in application["login"]],
+            report,
+            bool(application["runtime"]),
+            file.with_suffix(PAUSE_SUFFIX).exists,
         ),
     )
     with ThreadPoolExecutor(1) as thread:
@@ -204,6 +209,16 @@ def _sending_requests(
             yield
         finally:
             client.stop()
+
+
+def _suspend(worker: ProgramWorker, is_paused: Callable[[], bool]) -> None:
+    """Keep a load script's processes stopped for as long as the pause lasts."""
+    for group in worker.sessions[-1:]:
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(group, signal.SIGSTOP)
+            while is_paused():
+                time.sleep(POLL_S)
+            os.killpg(group, signal.SIGCONT)
 
 
 def _run(config: WorkerConfig, file: Path, application: Application, env: dict[str, str]) -> None:
@@ -229,6 +244,7 @@ def _run(config: WorkerConfig, file: Path, application: Application, env: dict[s
         return {session: worker.label for worker in workers for session in worker.sessions[-2:]}
 
     samples, drain = file.with_suffix(SAMPLES_SUFFIX), file.with_suffix(DRAIN_SUFFIX)
+    pause = file.with_suffix(PAUSE_SUFFIX)
     heartbeat = Heartbeat(config.ops_folder, "sampler of the program's processes")
     sampling = (
         sampling_processes(samples, labels, heartbeat) if application["runtime"] else contextlib.nullcontext()
@@ -245,6 +261,8 @@ def _run(config: WorkerConfig, file: Path, application: Application, env: dict[s
             # interrupt a blocking wait here, so these loops poll.
             with _sending_requests(config, file, application, env, secrets):
                 while not stopped.is_set() and not drain.exists():
+                    if not application["http"] and pause.exists():
+                        _suspend(workers[0], lambda: pause.exists() and not stopped.is_set())
                     time.sleep(POLL_S)
             while not stopped.is_set() and not drain.stat().st_size:
                 time.sleep(POLL_S)

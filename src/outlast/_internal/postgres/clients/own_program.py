@@ -54,6 +54,8 @@ _PLACES: Final = {
     option.keyword.decode(): option.envvar.decode() for option in pq.Conninfo.get_defaults() if option.envvar
 }
 """libpq's environment variable for each parameter that has one."""
+_K6_ABORTED: Final = 105
+"""The exit code with which k6 answers SIGTERM."""
 _ERROR: Final = re.compile(r"[\w.]*(error|exception)\b|psycopg2?\.errors\.", re.IGNORECASE)
 _IN_AUTHORITY: Final = ("host", "port", "user", "dbname")
 
@@ -154,15 +156,17 @@ class ProgramWorker:
                 self._heartbeat.beat(deadline_ns(AGAIN_S))
                 time.sleep(AGAIN_S)
             is_supervised = self.label or self.restarts
-            good = code == 0 or (
-                self._stopped and (is_supervised or code in (-signal.SIGTERM, 128 + signal.SIGTERM))
-            )
+            good = code == 0 or (self._stopped and (is_supervised or self._means_terminated(code)))
             which = f" of {self.label}" * bool(self.label)
             failure = "" if good else f"exit code {code}{which}: {last}"
             if not self._in_kit:
                 self._note(self._LIFE_CLIENT, ENDED, Outcome.OK if good else Outcome.FAIL, failure)
             elif not self._stopped:
                 self._log(f"exited with code {code}: {last}")
+
+    def _means_terminated(self, code: int) -> bool:
+        is_k6 = any(Path(word).name == "k6" for argument in self._config.argv for word in argument.split())
+        return code in (-signal.SIGTERM, 128 + signal.SIGTERM) or (is_k6 and code == _K6_ABORTED)
 
     def _once(self) -> tuple[int, str]:
         """Run the program once, and return its exit code and its last error or line of output."""

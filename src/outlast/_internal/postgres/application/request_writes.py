@@ -1,0 +1,121 @@
+"""Finds out by an experiment which of a program's writes come from its requests.
+
+A worker's commits look like those of a request, and a rejected form may answer like an accepted one. Outlast therefore
+pauses the requests that should write. A change is theirs if it stops with them, and resumes with them.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from itertools import pairwise
+from pathlib import Path
+from typing import Final
+
+from outlast._internal.base.clock import now_ns
+from outlast._internal.base.units import NS_PER_S
+from outlast._internal.postgres.application.watch import CommitWatch
+
+_POLL_S: Final = 0.1
+_COMMITS_MIN: Final = 5
+"""How often a change must be seen, both before the pause and after it."""
+_QUIET_MIN_NS: Final = 3 * NS_PER_S // 2
+_QUIET_GAPS: Final = 3
+"""A change has stopped once it is absent for this many times its longest gap."""
+_SENDING_NS: Final = 2 * NS_PER_S
+"""The time between the first two pauses. It doubles with each one, so that slow requests get to show their writes."""
+_BACKLOG_NS: Final = 3 * NS_PER_S
+"""How long a worker may take to store what the requests handed to it."""
+
+
+class PauseExperiment:
+    """The experiment for one run.
+
+    Args:
+        pause_file: The worker pauses the requests, or the load script, while this file exists.
+        counts: Returns whether a change, such as "insert TABLE", would show that the requests work.
+        check_running: Raises an error if the program has failed.
+    """
+
+    def __init__(
+        self,
+        watch: CommitWatch,
+        pause_file: Path,
+        counts: Callable[[str], bool],
+        check_running: Callable[[], None],
+    ) -> None:
+        self._watch, self._pause_file = watch, pause_file
+        self._counts, self._check_running = counts, check_running
+
+    async def caused_changes(self, sent_since_ns: int, deadline_ns: int) -> list[str]:
+        """Return changes that the requests cause, or [] if none is found by about the deadline."""
+        pause_ns, sending_ns = 0, _SENDING_NS
+        while True:
+            if now_ns() > min(pause_ns, deadline_ns) and (quiet_ns := self._quiet_periods(sent_since_ns)):
+                stopped = await self._pause(quiet_ns)
+                sent_since_ns = now_ns()
+                if resumed := await self._resumed(stopped, sent_since_ns):
+                    return resumed
+                pause_ns, sending_ns = sent_since_ns + sending_ns, 2 * sending_ns
+            if now_ns() > deadline_ns:
+                return []
+            await self._poll()
+
+    def _quiet_periods(self, since_ns: int) -> dict[str, int]:
+        """Return, for each change that recurs, how long it must be absent to count as stopped."""
+        periods = {}
+        for change in filter(self._counts, list(self._watch.work_ns)):
+            times = self._times(change, since_ns)
+            if len(times) >= _COMMITS_MIN:
+                period_ns = max(_QUIET_MIN_NS, _QUIET_GAPS * _longest_gap_ns(times))
+                if not self._is_quiet(change, period_ns):
+                    periods[change] = period_ns
+        return periods
+
+    async def _pause(self, quiet_ns: Mapping[str, int]) -> dict[str, int]:
+        """Pause the requests until some changes have stopped, and return their part of ``quiet_ns``."""
+        deadline_ns = now_ns() + max(quiet_ns.values()) + _BACKLOG_NS
+        stopped: dict[str, int] = {}
+        self._pause_file.touch()
+        try:
+            while not stopped and now_ns() < deadline_ns:
+                await self._poll()
+                stopped = {
+                    change: period_ns
+                    for change, period_ns in quiet_ns.items()
+                    if self._is_quiet(change, period_ns)
+                }
+        finally:
+            self._pause_file.unlink(missing_ok=True)
+        return stopped
+
+    async def _resumed(self, stopped: Mapping[str, int], since_ns: int) -> list[str]:
+        """Return the stopped changes that recur from the moment at which the requests resume."""
+        waiting = dict(stopped)
+        while waiting:
+            await self._poll()
+            resumed = []
+            for change, period_ns in list(waiting.items()):
+                times = self._times(change, since_ns)
+                if _longest_gap_ns([since_ns, *times, now_ns()]) >= period_ns:
+                    del waiting[change]
+                elif len(times) >= _COMMITS_MIN:
+                    resumed.append(change)
+            if resumed:
+                return resumed
+        return []
+
+    def _times(self, change: str, since_ns: int) -> Sequence[int]:
+        return [at_ns for at_ns in self._watch.work_ns[change] if at_ns > since_ns]
+
+    def _is_quiet(self, change: str, period_ns: int) -> bool:
+        """Only the time that Outlast has observed counts, so its own delay does not look like a stop."""
+        return self._watch.seen_until_ns - self._watch.work_ns[change][-1] >= period_ns
+
+    async def _poll(self) -> None:
+        self._check_running()
+        await asyncio.sleep(_POLL_S)
+
+
+def _longest_gap_ns(times: Iterable[int]) -> int:
+    return max(later - earlier for earlier, later in pairwise(times))
