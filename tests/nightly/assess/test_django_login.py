@@ -64,6 +64,7 @@ def assess(project, monkeypatch, *edits, settings=""):
     return outlast("assess", "--only", "switchover", "--json", timeout_s=800)
 
 
+@pytest.mark.alone
 def test_the_guides_file_logs_in_stores_orders_and_keeps_its_secrets(tmp_path, monkeypatch):
     done = assess(tmp_path / "project", monkeypatch)
     assert done.json["selected_verdict"] == "pass", done.json["headline"]
@@ -85,6 +86,7 @@ def test_a_mistake_in_the_login_ends_the_rehearsal(tmp_path, monkeypatch, edits,
     assert headline in done.json["headline"]
 
 
+@pytest.mark.alone
 def test_a_login_that_expires_by_itself_is_no_fault_of_the_failover(tmp_path, monkeypatch):
     done = assess(tmp_path / "project", monkeypatch, ("60s", "25s"), settings="SESSION_COOKIE_AGE = 25\n")
     assert done.json["selected_verdict"] == "unknown", done.json["headline"]

@@ -1,6 +1,7 @@
 """The command and the Python API give the same plan, or the same refusal, for every example and preset."""
 
 import json
+import re
 
 import pytest
 from checkout import CHECKOUT
@@ -14,6 +15,7 @@ from outlast._internal.base.errors import OutlastError
 EXAMPLES = CHECKOUT / "examples"
 PATTERNS = ("patroni*", "cluster.yaml", "pgbalancer*", "imports/*", "imports/helm/*")
 FILES = sorted(f"./{path.relative_to(EXAMPLES)}" for pattern in PATTERNS for path in EXAMPLES.glob(pattern))
+LOGS = re.compile(r"failed-starts/\S+")
 ALWAYS_PLANNED = ("patroni", "managed", "./patroni")
 
 pytestmark = pytest.mark.lab
@@ -28,7 +30,7 @@ def test_the_command_and_the_api_agree(source, monkeypatch):
             outlast.assess(source, rto="45s", dry_run=True)
         # The further lines quote a program's log, with its times and process ids.
         assert refusal.value.message.splitlines()[0] == printed["error"]["message"].splitlines()[0]
-        assert refusal.value.hint == printed["error"]["hint"]
+        assert LOGS.sub("", refusal.value.hint or "") == LOGS.sub("", printed["error"]["hint"] or "")
     else:
         plan = outlast.assess(source, rto="45s", dry_run=True)
         assert json.loads(json.dumps(document_of(plan))) == printed

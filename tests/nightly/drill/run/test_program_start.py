@@ -170,12 +170,12 @@ def script(cookie):
 @pytest.mark.parametrize(
     ("command", "text"),
     [
-        ({"http": post("/orders"), "login": post("/enter")}, "they cause: insert started_orders"),
+        ({"http": post("/orders"), "login": post("/enter")}, "requests cause: insert started_orders"),
         ({"http": {**post("/orders"), "status": 302}}, "no write of data depends on POST"),
         ({"http": post("/visit")}, "no write of data depends on POST"),
         ({"http": post("/static")}, "no write of data depends on POST"),
         ({"http": post("/static"), "must_write": False}, "your program commits: insert started_beats"),
-        (script("id=1"), "they cause: insert started_orders"),
+        (script("id=1"), "requests cause: insert started_orders"),
         (script(""), "no write of data depends on the load script"),
     ],
     ids=[

@@ -148,7 +148,7 @@ class ProgramStart:
                 f"no write of data depends on {sender}{others}. Check the login and the requests' fields. If the "
                 "requests only read, or if other work makes the same changes, set must_write to false",
             )
-        self._rehearsal.note(StageName.REQUESTS, f"a pause shows that they cause: {listed(caused)}")
+        self._rehearsal.note(StageName.REQUESTS, f"a pause shows that the requests cause: {listed(caused)}")
 
     def _work_deadline_ns(self) -> int:
         return deadline_ns(max(scaled(_WORK_TIMEOUT_S), (self._settings.learn or 0) + _LATE_S))
