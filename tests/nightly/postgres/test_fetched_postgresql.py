@@ -66,27 +66,27 @@ def test_a_fetched_version_survives_the_loss_of_its_primary(major: int, sets: tu
     assert (done.json["version_warning"] is None) == (major == 17)
 
 
-def test_the_advice_for_a_missing_extension_works_as_printed(tmp_path: Path) -> None:
+def test_the_advice_for_a_missing_extension_works_as_printed(tmp_path: Path, monkeypatch) -> None:
     install.installed.cache_clear()
     advice = extension_advice("pgcrypto", load_cluster("streaming"))
     install.installed.cache_clear()
     (script := tmp_path / "shop.sql").write_text("CREATE EXTENSION pg_trgm;")
     up = ("up", "streaming", "--set", "nodes=1", "--set", "sync=off", "--set", "ports={}")
     data = ["--set", f"data={script}"]
-    for command in re.findall(r"run: outlast ([^;]+)", advice):  # none if the machine has such a build
+    if "offers to download" in advice:  # not if the machine has such a build
         refused = outlast(*up, *data)
         assert refused.code == 64
-        assert f"extension pg_trgm; to fetch it from conda-forge, run: outlast {command}" in refused.err
-        assert outlast(*command.split(), timeout_s=400).code == 0
+        assert "extension pg_trgm; to fetch it from conda-forge, run: outlast install" in refused.err
+        monkeypatch.setenv("OUTLAST_FETCH", "yes")
     for settings, query in (
         (
-            shlex.split(advice.rpartition(", add ")[2]),
+            shlex.split(re.search(r"add (--set [^,]+)", advice)[1]),
             "CREATE EXTENSION pgcrypto; SELECT length(gen_random_bytes(1))",
         ),
         (data, "SELECT similarity('a', 'a')"),
     ):
         try:
-            assert (done := outlast(*up, *settings)).code == 0, done.err
+            assert (done := outlast(*up, *settings, timeout_s=400)).code == 0, done.err
             assert outlast("psql", "--", "-qAtc", query).out == "1\n"
         finally:
             outlast("down", "--all")

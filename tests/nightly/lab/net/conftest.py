@@ -98,3 +98,9 @@ def make_netns_cluster(request: pytest.FixtureRequest, tmp_path, monkeypatch) ->
     if request.param == IN_HOSTS:
         imitate(NO_BRIDGE_FILTER, tmp_path, monkeypatch)
     return cluster_of_three
+
+
+@pytest.fixture
+def make_bridged_cluster() -> ClusterMaker:
+    """The same without variants, for a test that requests its fixture while it runs."""
+    return cluster_of_three

@@ -23,7 +23,7 @@ async def fake_net(_request: pytest.FixtureRequest) -> AsyncIterator[Net]:
 
 @contextlib.asynccontextmanager
 async def netns_net(request: pytest.FixtureRequest) -> AsyncIterator[Net]:
-    async with request.getfixturevalue("make_netns_cluster")() as cluster:
+    async with request.getfixturevalue("make_bridged_cluster")() as cluster:
         yield cluster.lab.net
 
 
