@@ -56,6 +56,8 @@ WITHOUT_A_LAB = (
     "show fault net_partition --json",
     "learn",
     "doctor",
+    "init",
+    "init --json",
     "examples",
     "examples samples --json",
     "validate cluster.yaml",

@@ -103,7 +103,11 @@ async def test_a_program_with_a_sidecar_a_file_of_variables_and_a_login_works(ru
             ["extension no_such is missing"],
         ),
         ({"http": post("/orders")}, "requests", ["only redirects (HTTP 302 to /home), and does no work"]),
-        ({"http": post("/visit")}, "database", ["no write of data depends on POST", "started_sessions"]),
+        (
+            {"http": post("/visit")},
+            "database",
+            ["no write of data was seen to depend on POST", "started_sessions"],
+        ),
         (
             {"http": post("/static")},
             "database",
@@ -171,12 +175,12 @@ def script(cookie):
     ("command", "text"),
     [
         ({"http": post("/orders"), "login": post("/enter")}, "requests cause: insert started_orders"),
-        ({"http": {**post("/orders"), "status": 302}}, "no write of data depends on POST"),
-        ({"http": post("/visit")}, "no write of data depends on POST"),
-        ({"http": post("/static")}, "no write of data depends on POST"),
+        ({"http": {**post("/orders"), "status": 302}}, "no write of data was seen to depend on POST"),
+        ({"http": post("/visit")}, "no write of data was seen to depend on POST"),
+        ({"http": post("/static")}, "no write of data was seen to depend on POST"),
         ({"http": post("/static"), "must_write": False}, "your program commits: insert started_beats"),
         (script("id=1"), "requests cause: insert started_orders"),
-        (script(""), "no write of data depends on the load script"),
+        (script(""), "no write of data was seen to depend on the load script"),
     ],
     ids=[
         "works",

@@ -145,8 +145,10 @@ class ProgramStart:
             others = f" (your program commits: {listed(list(self._writes()))})" if self._writes() else ""
             raise self._failure(
                 StageName.DATABASE,
-                f"no write of data depends on {sender}{others}. Check the login and the requests' fields. If the "
-                "requests only read, or if other work makes the same changes, set must_write to false",
+                f"no write of data was seen to depend on {sender}{others}",
+                "Check the requests' fields, any login, and that your program commits",
+                "If the requests only read, if their work is stored much later, or if other work makes the same "
+                "changes, add must_write: false to outlast.yaml, or --set workload.command.must_write=false",
             )
         self._rehearsal.note(StageName.REQUESTS, f"a pause shows that the requests cause: {listed(caused)}")
 

@@ -22,8 +22,10 @@ _COMMITS_MIN: Final = 5
 _QUIET_MIN_NS: Final = 3 * NS_PER_S // 2
 _QUIET_GAPS: Final = 3
 """A change has stopped once it is absent for this many times its longest gap."""
-_SENDING_NS: Final = 2 * NS_PER_S
-"""The time between the first two pauses. It doubles with each one, so that slow requests get to show their writes."""
+_SENDING_NS: Final = 5 * NS_PER_S
+"""The least time for which the requests are sent before the second attempt."""
+_RARE_NS: Final = 45 * NS_PER_S
+"""How long to wait for a rare change to recur."""
 _BACKLOG_NS: Final = 3 * NS_PER_S
 """How long a worker may take to store what the requests handed to it."""
 
@@ -49,17 +51,37 @@ class PauseExperiment:
 
     async def caused_changes(self, sent_since_ns: int, deadline_ns: int) -> list[str]:
         """Return changes that the requests cause, or [] if none is found by about the deadline."""
-        pause_ns, sending_ns = 0, _SENDING_NS
-        while True:
-            if now_ns() > min(pause_ns, deadline_ns) and (quiet_ns := self._quiet_periods(sent_since_ns)):
-                stopped = await self._pause(quiet_ns)
-                sent_since_ns = now_ns()
-                if resumed := await self._resumed(stopped, sent_since_ns):
-                    return resumed
-                pause_ns, sending_ns = sent_since_ns + sending_ns, 2 * sending_ns
-            if now_ns() > deadline_ns:
+        started_ns = now_ns()
+        while not (quiet_ns := self._quiet_periods(sent_since_ns)):
+            if now_ns() > deadline_ns and not self._awaits_rare_change(started_ns, sent_since_ns):
                 return []
             await self._poll()
+        if caused := await self._following_two_pauses(quiet_ns):
+            return caused
+        # Those changes may be a worker's. Give the requests' own the rest of the time to show.
+        sent_since_ns = now_ns()
+        deadline_ns = max(deadline_ns, sent_since_ns + _SENDING_NS)
+        while now_ns() < deadline_ns or self._awaits_rare_change(started_ns, sent_since_ns):
+            await self._poll()
+        return await self._following_two_pauses(self._quiet_periods(sent_since_ns))
+
+    async def _following_two_pauses(self, quiet_ns: Mapping[str, int]) -> list[str]:
+        """Return the changes that stop and resume twice. No job's own rhythm fits both lengths of the pause."""
+        for factor in (1, 2):
+            if quiet_ns:
+                stopped = await self._pause({change: factor * period for change, period in quiet_ns.items()})
+                resumed = await self._resumed({change: quiet_ns[change] for change in stopped}, now_ns())
+                quiet_ns = {change: quiet_ns[change] for change in resumed}
+        return list(quiet_ns)
+
+    def _awaits_rare_change(self, started_ns: int, sent_since_ns: int) -> bool:
+        """Return whether a change has been seen too seldom so far, like that of a worker that stores batches."""
+        if now_ns() > started_ns + _RARE_NS:
+            return False
+        seen = [change for change in list(self._watch.work_ns) if self._times(change, started_ns)]
+        return any(
+            len(self._times(change, sent_since_ns)) < _COMMITS_MIN for change in filter(self._counts, seen)
+        )
 
     def _quiet_periods(self, since_ns: int) -> dict[str, int]:
         """Return, for each change that recurs, how long it must be absent to count as stopped."""
@@ -72,19 +94,17 @@ class PauseExperiment:
                     periods[change] = period_ns
         return periods
 
-    async def _pause(self, quiet_ns: Mapping[str, int]) -> dict[str, int]:
-        """Pause the requests until some changes have stopped, and return their part of ``quiet_ns``."""
+    async def _pause(self, quiet_ns: Mapping[str, int]) -> list[str]:
+        """Pause the requests until some changes have stopped, and return those."""
         deadline_ns = now_ns() + max(quiet_ns.values()) + _BACKLOG_NS
-        stopped: dict[str, int] = {}
+        stopped: list[str] = []
         self._pause_file.touch()
         try:
             while not stopped and now_ns() < deadline_ns:
                 await self._poll()
-                stopped = {
-                    change: period_ns
-                    for change, period_ns in quiet_ns.items()
-                    if self._is_quiet(change, period_ns)
-                }
+                stopped = [
+                    change for change, period_ns in quiet_ns.items() if self._is_quiet(change, period_ns)
+                ]
         finally:
             self._pause_file.unlink(missing_ok=True)
         return stopped

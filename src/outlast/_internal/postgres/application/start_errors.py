@@ -70,7 +70,7 @@ def explanation(
         server_errors: The last error that each server has logged.
         lines: The lines to quote from ``log``.
     """
-    parts = [what] if lines else [what, "Printed: nothing"]
+    parts = [what] if lines else [what, "Printed: nothing in this stage"]
     errors = list(filter(_ERROR_LINE.match, lines))
     parts += [f"Printed: {error}" for error in errors[-1:]]
     parts += [f"Server: {node} logged {error}" for node, error in server_errors.items()]
