@@ -223,10 +223,10 @@ class ProgramStart:
         how = f" ({failure.partition(': ')[0]})" if failure else ""
         return self._failure(StageName.PROGRAM, f"your program exited before any fault was injected{how}")
 
-    def _failure(self, stage: StageName, what: str) -> ProgramNotStartedError:
+    def _failure(self, stage: StageName, what: str, *advice: str) -> ProgramNotStartedError:
         has_connected = self._watch is not None and self._watch.sampler.has_seen_session
         warnings = () if has_connected else env_files.warnings_in(Path(self._settings.directory))
-        return self._rehearsal.failure(stage, what, *warnings)
+        return self._rehearsal.failure(stage, what, *warnings, *advice)
 
 
 def _first_failure(ops: Ops) -> str:
