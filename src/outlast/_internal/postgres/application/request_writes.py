@@ -22,12 +22,12 @@ _COMMITS_MIN: Final = 5
 _QUIET_MIN_NS: Final = 3 * NS_PER_S // 2
 _QUIET_GAPS: Final = 3
 """A change has stopped once it is absent for this many times its longest gap."""
-_SENDING_NS: Final = 5 * NS_PER_S
-"""The least time for which the requests are sent before the second attempt."""
+_SENDING_NS: Final = 11 * NS_PER_S
+"""The least time for which the requests are sent before the second attempt. It spans two batches of a worker."""
 _RARE_NS: Final = 45 * NS_PER_S
 """How long to wait for a rare change to recur."""
 _BACKLOG_NS: Final = 3 * NS_PER_S
-"""How long a worker may take to store what the requests handed to it."""
+"""How long a worker may take to store what the requests handed to it. One with rare batches gets longer."""
 
 
 class PauseExperiment:
@@ -96,7 +96,8 @@ class PauseExperiment:
 
     async def _pause(self, quiet_ns: Mapping[str, int]) -> list[str]:
         """Pause the requests until some changes have stopped, and return those."""
-        deadline_ns = now_ns() + max(quiet_ns.values()) + _BACKLOG_NS
+        longest_ns = max(quiet_ns.values())
+        deadline_ns = now_ns() + longest_ns + max(_BACKLOG_NS, longest_ns // 2)
         stopped: list[str] = []
         self._pause_file.touch()
         try:
