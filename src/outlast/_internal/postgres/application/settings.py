@@ -238,6 +238,12 @@ class ProgramSettings:
             if not settings.stored_ids:
                 raise ConfigError("requires stored_ids, the query to compare these IDs with", key=key)
         if settings.http:
+            if given.get("must_write") is True and all(request.only_reads for request in settings.http):
+                raise ConfigError(
+                    "does not apply to GET and HEAD requests",
+                    key=f"workload.{workload}.must_write",
+                    hint="remove it, and check their writes with invariants",
+                )
             per_s = http_settings.rate_per_s(settings.http, settings.http_rate, settings.http_timeout)
             return replace(settings, http_rate=per_s)
         for name in ("http_rate", "http_timeout", "login"):
