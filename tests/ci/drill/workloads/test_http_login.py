@@ -159,6 +159,8 @@ def test_a_url_that_only_leads_to_a_form_or_makes_no_query_is_refused(
     ("given", "message"),
     [
         ({"login": URL}, "requires http"),
+        ({"must_write": False}, "requires http, or a load script"),
+        ({"http": URL, "must_write": True}, "does not apply to GET and HEAD"),
         ({"http": {"url": URL, "capture": {}}}, "works only under login"),
         ({"http": {"url": URL, "status": 500}}, "from 200 to 499"),
         ({"http": {"url": URL, "form": {}, "body": "canary"}}, "cannot be combined with body"),

@@ -200,6 +200,53 @@ async def test_the_writes_of_a_worker_do_not_count_for_the_requests(run, command
     assert bool(result.history.faults) != is_refused
 
 
+REPORTING_WORKER = """
+import itertools, os, time, psycopg
+with psycopg.connect(os.environ["DATABASE_URL"], autocommit=True) as db:
+    for number in itertools.count():
+        print("invoke", number, flush=True)
+        db.execute("INSERT INTO started_beats SELECT")
+        print("ok", number, flush=True)
+        time.sleep(0.1)
+"""
+
+
+@pytest.mark.parametrize("stated", [{}, {"must_write": True}], ids=["not set", "true"])
+async def test_a_stated_must_write_applies_without_a_fault_and_beside_reported_operations(run, stated):
+    processes = {"worker": [sys.executable, "-c", REPORTING_WORKER]}
+    result = await run(drill(has_fault=False, processes=processes, http=post("/static"), **stated))
+    last = read_stages(result.folder)[-1]
+    assert last.has_failed == last.text.startswith("no write of data") == bool(stated), last.text
+
+
+BATCHING_SERVICE = """
+import http.server, os, threading, time, psycopg
+pending = threading.Event()
+def store_batches():
+    while True:
+        time.sleep(5)
+        if pending.is_set():
+            pending.clear()
+            with psycopg.connect(os.environ["DATABASE_URL"]) as db:
+                db.execute("INSERT INTO started_orders DEFAULT VALUES")
+class Shop(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        pending.set()
+        self.send_response(202)
+        self.end_headers()
+    def log_message(self, *arguments): pass
+threading.Thread(target=store_batches).start()
+http.server.ThreadingHTTPServer(("127.0.0.1", 8000), Shop).serve_forever()
+"""
+
+
+async def test_requests_that_are_stored_in_batches_count_as_writes(run):
+    argv = [sys.executable, "-c", BATCHING_SERVICE]
+    result = await run(drill(has_fault=False, argv=argv, http=post("/orders"), must_write=True))
+    texts = [stage.text for stage in read_stages(result.folder)]
+    assert "a pause shows that the requests cause: insert started_orders" in texts
+
+
 @pytest.mark.alone
 @pytest.mark.parametrize(("path", "verdict"), [("/nothing", "unknown"), ("/visit", "pass")])
 async def test_a_form_that_keeps_redirecting_during_an_outage_prevents_a_pass(run, path, verdict):

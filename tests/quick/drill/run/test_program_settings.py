@@ -86,11 +86,13 @@ async def test_a_learn_interval_that_has_passed_does_not_extend_the_wait(tmp_pat
     assert program.slack_ns(now_ns()) == 0
 
 
-async def test_learn_is_refused_on_an_attached_cluster(tmp_path: Path) -> None:
-    program_on(attached_cluster(), tmp_path)
+@pytest.mark.parametrize(("name", "value"), [("learn", "20s"), ("must_write", True)])
+async def test_a_setting_that_needs_a_lab_is_refused_on_an_attached_cluster(tmp_path, name, value) -> None:
+    form = {"url": "http://localhost:8000/orders", "form": {}}
+    program_on(attached_cluster(), tmp_path, http=form)
     with pytest.raises(ConfigError, match="has no effect on an attached cluster") as refusal:
-        program_on(attached_cluster(), tmp_path, learn="20s")
-    assert refusal.value.key == "workload.command.learn"
+        program_on(attached_cluster(), tmp_path, http=form, **{name: value})
+    assert refusal.value.key == f"workload.command.{name}"
 
 
 async def test_unassisted_cannot_be_false_on_a_cluster_with_an_endpoint(tmp_path: Path) -> None:

@@ -142,21 +142,32 @@ def _read_environment(directory: Path, package: dict[str, dict[str, Any]], guess
     templates = [name for name in _ENV_TEMPLATES if (directory / name).is_file()]
     guesses.add("env_file", files if files[1:] else "".join(files), "the files in this directory")
     guesses.env_template = templates[0] if templates and not files else ""
-    stated: dict[str, str] = {}
-    for name in (*templates, *files):
-        stated |= {
-            entry.key: (entry.rest or "").strip(" '\"") for entry in entries_of(directory / name) if entry.key
-        }
+    stated = _variables_in(directory, [*templates, *files])
     names = [*stated, *_variables_of_django(directory)] if guesses.is_django else list(stated)
     env = {**dict(_database_variables(names)), **dict(_service_urls(stated))}
     env.pop("DATABASE_URL", None)  # Outlast sets it
     if guesses.port:
         env["PORT"] = str(guesses.port)
     guesses.add("env", env, "the names that the project uses; these values override any other")
-    manifests = [text_of(path) for pattern in _MANIFESTS for path in directory.glob(pattern)]
-    if _REDIS_CLIENTS.search(" ".join([*manifests, *package.get("dependencies", {}), *env.values()])):
+    if _uses_redis(directory, package, env):
         redis = {"redis": "redis-server --bind 127.0.0.1 --port 6379 --save ''"}
         guesses.add("sidecars", redis, "the project's use of Redis")
+
+
+def _variables_in(directory: Path, file_names: list[str]) -> dict[str, str]:
+    """Return the variables that these files set. A later file overrides an earlier one."""
+    variables = {}
+    for name in file_names:
+        for entry in entries_of(directory / name):
+            if entry.key:
+                variables[entry.key] = (entry.rest or "").strip(" '\"")
+    return variables
+
+
+def _uses_redis(directory: Path, package: dict[str, dict[str, Any]], env: dict[str, str]) -> bool:
+    manifests = [text_of(path) for pattern in _MANIFESTS for path in directory.glob(pattern)]
+    mentions = [*manifests, *package.get("dependencies", {}), *env.values()]
+    return bool(_REDIS_CLIENTS.search(" ".join(mentions)))
 
 
 def _variables_of_django(directory: Path) -> Iterator[str]:

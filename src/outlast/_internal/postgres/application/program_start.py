@@ -107,7 +107,7 @@ class ProgramStart:
                 raise self._failure(StageName.DATABASE, problem)
             self.check_running()
             await asyncio.sleep(_POLL_S)
-        if activity and self._watch and pause_file and not has_reports:
+        if activity and self._watch and pause_file and (self._settings.must_write or not has_reports):
             await self._prove_writes(self._watch, pause_file)
         if self._watch is None:
             self._rehearsal.note(StageName.DATABASE, "not observed on an attached cluster")

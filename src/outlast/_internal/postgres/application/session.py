@@ -176,11 +176,12 @@ class ProgramSession:
 
     async def wait_until_working(self, first_fault_s: float | None) -> None:
         """Wait until the program is working, and then observe its normal activity. Raises ProgramNotStartedError."""
-        must_work = first_fault_s is not None or self._control is not None
+        must_write = self._settings.must_write
+        must_work = first_fault_s is not None or self._control is not None or must_write is True
         start = ProgramStart(self._config, self._settings, self._rehearsal, self._watch, self._recent_ops)
         await start.wait(self._start_timeout_s, must_work=must_work)
         is_rehearsed = self._control is not None and first_fault_s is not None
-        must_prove = self._settings.must_write and not is_rehearsed
+        must_prove = must_write is not False and not is_rehearsed
         await start.wait_for_work(
             self._activity if must_work else None, self._pause_file if must_prove else None
         )

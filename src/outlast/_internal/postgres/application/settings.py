@@ -166,7 +166,7 @@ COMMAND: Final = (
         "must_write",
         "bool",
         None,
-        "require a write that depends on the requests other than GET, or on a load script; true if not set",
+        "require a write that depends on the requests other than GET, or on a load script; the default with faults",
     ),
     *SHARED,
     Parameter(
@@ -210,7 +210,8 @@ class ProgramSettings:
     login: Sequence[http_settings.Request] = ()
     http_rate: float = 0
     http_timeout: float = http_settings.TIMEOUT_S
-    must_write: bool = True
+    must_write: bool | None = None
+    """If None, a write is required only before a fault in a lab, from a program that reports no operations."""
     setup: Sequence[Command] = ()
     start_timeout: float | None = None
     learn: float | None = None
@@ -238,7 +239,7 @@ class ProgramSettings:
             if not settings.stored_ids:
                 raise ConfigError("requires stored_ids, the query to compare these IDs with", key=key)
         if settings.http:
-            if given.get("must_write") is True and all(request.only_reads for request in settings.http):
+            if settings.must_write and all(request.only_reads for request in settings.http):
                 raise ConfigError(
                     "does not apply to GET and HEAD requests",
                     key=f"workload.{workload}.must_write",

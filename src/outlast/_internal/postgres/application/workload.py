@@ -124,7 +124,7 @@ class ApplicationWorkload(ProgramWorkload):
 
         stated = next(workload for workload in specs if workload.name == self.name).params
         settings = self._settings(stated)
-        for name in ("learn", "control"):
+        for name in ("learn", "control", "must_write"):
             if getattr(settings, name) and isinstance(context.cluster, ConfinesLoad):
                 raise ConfigError(
                     "has no effect on an attached cluster, where the steady state is not observed",
