@@ -29,6 +29,7 @@ RUNS = {
     "20261231T084708Z-primary-partition-ffef": {"verdict": "fail", "acked_lost": 34},  # of a program
     "20270102T012350Z-switchover-bc1d": {"verdict": "pass", "acked": 417},  # compared with a control run
     "20270102T012358Z-tour-db1-to-db2-a72d": {"verdict": "pass", "acked": 283, "acked_lost": 0},
+    "20270103T124020Z-switchover-645f": {"verdict": "pass", "acked_writes": 117},  # with a sidecar
 }
 """The results that the release reported when it stored each run."""
 MATRIX, CAMPAIGN = "20261226T084138Z-matrix-9e20", "20261226T090134Z-campaign-ffa7"
@@ -40,6 +41,8 @@ STORED = RUNS | {
     "20261231T080934Z-assess-e19e": {"verdict": "fail"},  # of files as written
     "20270102T012331Z-assess-3b8b": {"verdict": "unknown", "selected_verdict": "pass"},  # with duties
     "20270102T012341Z-assess-3e96": {"verdict": "unknown", "selected_verdict": "pass"},  # of a program
+    "20270103T124002Z-assess-ad37": {"verdict": "unknown"},  # whose rehearsal failed
+    "20270103T124025Z-assess-e39a": {"verdict": "fail"},  # with its runs inside
 }
 CODES = {"pass": 0, "fail": 1, "unknown": 2}
 
@@ -55,6 +58,7 @@ def _as_the_releases_left_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
         ("0.6.0/runs", "outlast"),
         ("0.7.0/runs", "outlast"),
         ("0.8.0/runs", "outlast"),
+        ("0.9.0/runs", "outlast"),
     ):
         with tarfile.open(RELEASED / f"{archive}.tar.gz") as packed:
             packed.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
