@@ -15,7 +15,8 @@ cluster:
 workload: {append: {clients: 8, rate: 500/s}}
 timeline:
   - {at: 4s, fault: host_power_off, on: primary, heal: after_failover}
-  - {at: 45s, fault: host_power_off, on: primary, heal: after_failover}
-duration: 72s
+  - {at: 60s, fault: host_power_off, on: primary, heal: after_failover}
+sequential: true
+duration: 87s
 until: recovered
 checks: {acked_lost: 0, two_writers_s: 0, replicas_equal: true, by_priority: true, outage_s: 30, leader_changes: 2}
