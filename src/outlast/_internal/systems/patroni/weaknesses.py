@@ -23,7 +23,6 @@ WEAKNESSES: Final = (
             ("lost_writes", "split_brain", "replicas_equal", "outage", "recovery"),
             "a standby that is partitioned from etcd lets another standby be promoted, but keeps acknowledging the "
             "old primary's commits",
-            must=True,
         ),
         lambda spec: not spec.watchdog,
     ),
