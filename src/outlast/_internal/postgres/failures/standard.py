@@ -260,12 +260,7 @@ class FailureCatalog:
         yield self.partition()
         yield from self.dangerous()
         yield self.power_off()
-        yield self.replaced(
-            "frozen-primary",
-            "The primary's host freezes and resumes after the failover",
-            step("host_frozen", "primary", "after_failover"),
-            pinned=True,
-        )
+        yield self._frozen_primary()
         yield from self.of_manager()
         yield from self._zone_lost()
         yield from self._without_timeouts()
@@ -276,6 +271,20 @@ class FailureCatalog:
         yield self._at_worst_time(self._standby_lost())
         yield self._crash()
         yield self._blip()
+
+    def _frozen_primary(self) -> FailureMode:
+        """Return the failure in which the primary's host freezes, with a longer wait for it to rejoin.
+
+        The host's connections survive, and TCP doubles its wait after each retransmission. The news of the failover,
+        such as an event on Patroni's watch of etcd, can therefore take as long again as the freeze to arrive.
+        """
+        failure = self.replaced(
+            "frozen-primary",
+            "The primary's host freezes and resumes after the failover",
+            step("host_frozen", "primary", "after_failover"),
+            pinned=True,
+        )
+        return replace(failure, drill=replace(failure.drill, recovery_s=self.recovery_s + self.failover_s))
 
     def partition(self) -> FailureMode:
         """Return a failure that partitions the primary from the other members, while clients reach both sides."""
