@@ -2,7 +2,7 @@
 # Method: the higher-priority standby is partitioned from the primary, so it misses WAL that the other standby
 # confirmed. The primary is then powered off. The 30 s downtime limit suits every cluster manager: if the lagging
 # standby is synchronous, the outage starts with the partition, and Patroni's leader lease alone lasts 20 s.
-# Expected verdict: pass. In rare runs, pg_auto_failover promotes both standbys, and the drill fails: its monitor
+# Expected verdict: pass. In some runs, pg_auto_failover promotes both standbys, and the drill fails: its monitor
 # chooses again if the candidate fails a health check while it restarts to fetch the missing WAL.
 title: Power off the primary while the highest-priority standby is lagging
 cluster:
