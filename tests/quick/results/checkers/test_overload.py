@@ -271,6 +271,6 @@ def test_a_few_milliseconds_of_pressure_are_not_overload() -> None:
     [(0.0, UNSENT, "pass"), (2.0, UNSENT, "fail"), (0.0, "too many clients already", "fail")],
 )
 def test_clients_that_are_still_logging_in_are_not_errors_of_the_database(at_s, error, verdict):
-    failed = steady(at_s, at_s + 0.3, start=100, outcome=Outcome.FAIL, error=error)
+    failed = steady(at_s, at_s + 0.9, start=100, every=0.01, outcome=Outcome.FAIL, error=error)
     history = Story([*steady(0, 5), *failed]).history()
     assert ErrorsOutside("write_errors", ("append",)).check(history, 0).verdict == verdict

@@ -18,6 +18,7 @@ from outlast._internal.base.timeout_scaling import unscaled
 from outlast._internal.drill.run.aborted_runs import Unjudged, error_finding, store_unjudged
 from outlast._internal.drill.run.blame import hop_line, probe_hops
 from outlast._internal.drill.run.conclude import More, RunRecord, RunResult, RunStart, conclude, recover
+from outlast._internal.drill.run.disk_probe import DiskProbe
 from outlast._internal.drill.run.feature_watch import FeatureWatch
 from outlast._internal.drill.run.live_feed import LiveFeed, announced
 from outlast._internal.drill.run.load import Load
@@ -30,6 +31,7 @@ from outlast._internal.drill.run.stored_configuration import known_secrets
 from outlast._internal.lab.clusters import lookup
 from outlast._internal.lab.clusters.health import wait_until_healthy
 from outlast._internal.lab.clusters.observation import Observer
+from outlast._internal.lab.hosts.runtimes import NETNS
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.hooks import LeavesNodesDown
 from outlast._internal.lab.interfaces.hops import StuckHop
@@ -80,6 +82,7 @@ class ClusterSubject(Subject):
         self.permanent = PermanentFaults(cluster, drill, request.say)
         self.fault_late_s = 0.0
         self.feature_watch = FeatureWatch(prepared.route, self.watch)
+        self._disk_probe = DiskProbe()
         self._stuck_hops: list[LogExcerpt] = []
         self._features: FeatureRecord | None = None
         self._feed = LiveFeed(
@@ -146,7 +149,14 @@ class ClusterSubject(Subject):
                     if not plan or any(step.fault == "command" for step in plan):
                         await self.feature_watch.observe_logins(self.cluster)
             async with self.observer.running():
-                yield
+                with self._probing_disk():
+                    yield
+
+    def _probing_disk(self) -> contextlib.AbstractContextManager[None]:
+        """Probe this machine's disk if the hosts keep their data in the lab's directory."""
+        if self.cluster.lab.runtime != NETNS:
+            return contextlib.nullcontext()
+        return self._disk_probe.running(self.cluster.lab.folder)
 
     async def within_limits(self, work: Coroutine[Any, Any, None]) -> None:
         """Await ``work``. If the cluster has safety limits and the run exceeds one, raise AbortedError."""
@@ -243,7 +253,10 @@ class ClusterSubject(Subject):
             waits=(*record.waits, *self._stuck_hops),
             routed=tuple(self.load.routed),
             lateness=replace(
-                lateness, lags=tuple(sorted(lateness.lags + record.stalls)), stalls=record.stalls
+                lateness,
+                lags=tuple(sorted(lateness.lags + record.stalls)),
+                stalls=record.stalls,
+                disk_stalls=tuple(self._disk_probe.stalls),
             ),
             probes=self.load.probes,
             programs=tuple(self.load.programs.values()),

@@ -49,6 +49,7 @@ from outlast._internal.results.checkers.availability.rejoin import healthy_again
 from outlast._internal.results.checkers.base import Checker, Finding, Verdict, run_checker, worst
 from outlast._internal.results.checkers.causes.consistency import explained_consistently
 from outlast._internal.results.checkers.definition import LIMITS, definition_of
+from outlast._internal.results.checkers.disk_stalls import invalidate_if_disk_stalled
 from outlast._internal.results.checkers.distorted_faults import invalidate_if_distorted
 from outlast._internal.results.checkers.fast_forward import with_fast_forward
 from outlast._internal.results.checkers.fault_effects import unless_unhealed
@@ -352,6 +353,7 @@ def _in_context(findings: Sequence[Finding], history: History, document: RunDocu
         )
         for each in explained_consistently(diagnostician, findings, history)
     ]
+    judged = [invalidate_if_disk_stalled(each, history, model_s) for each in judged]
     judged = [invalidate_if_unobserved(each, history.lateness) for each in judged]
     judged = [invalidate_if_distorted(each, history) for each in judged]
     judged = [unless_lacking(each, document.cluster, document.notes.get(LAB_GAP)) for each in judged]

@@ -26,6 +26,7 @@ class Lateness:
             target do not count.
         look_s: The longest time that a server took to answer a probe.
         stalls: Those of ``lags`` in which a load worker or its probe did not run, and so measured nothing.
+        disk_stalls: The periods in which the disk of a local lab completed no sync, in the form of ``lags``.
     """
 
     samples: tuple[tuple[int, float, float], ...] = ()
@@ -33,6 +34,7 @@ class Lateness:
     fault_late_s: float = 0.0
     look_s: float = 0.0
     stalls: tuple[tuple[int, float], ...] = ()
+    disk_stalls: tuple[tuple[int, float], ...] = ()
 
     def stalled_s(self, start_ns: int, end_ns: int) -> float:
         """Return the total length of the workers' stalls that overlap a period."""
