@@ -136,7 +136,7 @@ def test_a_url_that_is_always_rejected_ends_the_wait(tmp_path, service):
         until(lambda: unready(ops(), "command", requests).is_final, "the rejection")
     reason = unready(ops(), "command", requests).reason
     assert reason.startswith(f"your program rejects GET {service.url}/405 before any fault")
-    assert reason.endswith("Give the method and a body, in workload.command.http")
+    assert reason.endswith("Give the method and a body, under http")
     assert unready(ops(), "command", requests[:1]) is None
 
 

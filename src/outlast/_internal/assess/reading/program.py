@@ -92,13 +92,14 @@ def _add_comparison(outcome: RunOutcome, run: ShownRun) -> RunOutcome:
     if program.has_unchecked_lock:
         unchecked.append(UNCHECKED_LOCK)
     is_doubtful = any(measure.result != "same" for measure in program.compared)
+    has_idle_requests = any(check.obstacle == "idle-requests" for check in run.checks)
     return replace(
         outcome,
         compared=program.compared,
         not_compared=program.not_compared,
         unchecked=tuple(unchecked),
-        # A difference that stayed doubtful may be real, so the luck of another run must not hide it.
-        is_refused=is_doubtful and run.verdict is Verdict.UNKNOWN,
+        # A doubtful difference may be real, as may missing work, so the luck of another run must not hide it.
+        is_refused=has_idle_requests or (is_doubtful and run.verdict is Verdict.UNKNOWN),
     )
 
 

@@ -29,6 +29,7 @@ from outlast._internal.assess.report.with_fix import apply_command, change_text
 from outlast._internal.assess.report.wording import count, sentence
 from outlast._internal.base.lab_differences import decisive_summary
 from outlast._internal.results.history.assessment import AssessedFinding, Assessment
+from outlast._internal.results.history.rehearsal import CAUSED_WRITES
 from outlast._internal.results.report.advice import advice_parts
 from outlast._internal.results.report.lines import VERDICT_STYLES
 from outlast._internal.results.report.review import first_place, merged
@@ -109,6 +110,11 @@ def _list_caveats(assessment: Assessment) -> Iterator[SummaryItem]:
         yield SummaryItem(
             "Risk", f"{sentence(failure.title)} {sentence(failure.remaining_risk)}", USEFUL, rows_max=3
         )
+    for stage in assessment.rehearsal:
+        if stage.text.startswith(CAUSED_WRITES):
+            writes = stage.text.removeprefix(CAUSED_WRITES)
+            text = f"The requests cause: {writes}. If that is not their work, set must_write to its table."
+            yield SummaryItem("Tested", text, USEFUL, rows_max=3)
     for assumption in assessment.assumed:
         yield SummaryItem("Assumed", sentence(assumption), USEFUL, rows_max=3)
     yield SummaryItem("Unseen", sentence(assessment.unobserved), OPTIONAL)

@@ -10,7 +10,7 @@ from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.postgres.application.http_exchange import is_listening
 from outlast._internal.postgres.application.http_settings import Request, labels
-from outlast._internal.postgres.application.login_pages import ends_at_login, is_login_url, path_of
+from outlast._internal.postgres.application.login_pages import ends_at_login, is_login_url
 from outlast._internal.postgres.application.worker_reports import UrlSurvey
 from outlast._internal.results.history.http import (
     STREAK_MIN,
@@ -38,8 +38,8 @@ _ADVICE: Final = {
     "HTTP 401": _LOG_IN,
     "HTTP 403|HTTP 419": f"{_LOG_IN}. A form may also need a CSRF token, which a request there can capture",
     "HTTP 404": "Check the URL's path",
-    "HTTP 405": "Give the method and a body, in workload.command.http",
-    "HTTP 4": "Check the body and the headers, in workload.command.http",
+    "HTTP 405": "Give the method and a body, under http",
+    "HTTP 4": "Check the body and the headers under http, and whether a form needs a CSRF token",
     "HTTP 5": "If it needs longer to start, set start_timeout",
 }
 
@@ -139,10 +139,3 @@ def idle_reason(request: Request, survey: UrlSurvey, *, has_login: bool) -> str:
 def is_unstated_redirect(request: Request, survey: UrlSurvey) -> bool:
     """Return whether a request that should write redirects, and the user has not said that it does."""
     return bool(survey.location) and not (request.only_reads or request.status)
-
-
-def shows_work(change: str, writers: Sequence[Request]) -> bool:
-    """Return whether a change would show that requests work. A visitor who is turned away may get a session too."""
-    if "session" not in change.lower():
-        return True
-    return any(is_login_url(request.url) or "session" in path_of(request.url).lower() for request in writers)

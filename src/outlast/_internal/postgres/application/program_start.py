@@ -19,14 +19,14 @@ from outlast._internal.postgres.application.activity import ActivityWatch
 from outlast._internal.postgres.application.http_settings import labels
 from outlast._internal.postgres.application.recorded import own_attempts, reported_ns
 from outlast._internal.postgres.application.rehearsal import ProgramRehearsal
-from outlast._internal.postgres.application.request_writes import PauseExperiment
+from outlast._internal.postgres.application.request_writes import PauseExperiment, shows_work
 from outlast._internal.postgres.application.settings import ProgramSettings
 from outlast._internal.postgres.application.watch import CommitWatch
 from outlast._internal.postgres.clients.own_program import ENDED
 from outlast._internal.results.checkers.programs.losses import listed
 from outlast._internal.results.history.http import http_ops
 from outlast._internal.results.history.op import NEVER, Ops, Outcome
-from outlast._internal.results.history.rehearsal import StageName
+from outlast._internal.results.history.rehearsal import CAUSED_WRITES, StageName
 
 _POLL_S: Final = 0.1
 _WORK_TIMEOUT_S: Final = 10.0
@@ -45,6 +45,9 @@ class ProgramStart:
     Args:
         watch: The source of the program's commits, or None on an attached cluster.
         recent_ops: Returns what the program's worker has recorded.
+
+    Attributes:
+        caused_changes: The changes that a pause has shown the requests to cause.
     """
 
     def __init__(
@@ -57,6 +60,7 @@ class ProgramStart:
     ) -> None:
         self._config, self._settings, self._rehearsal = config, settings, rehearsal
         self._watch, self._recent_ops = watch, recent_ops
+        self.caused_changes: tuple[str, ...] = ()
 
     async def wait(self, timeout_s: float, *, must_work: bool) -> None:
         """Wait until the program is working, and until any HTTP requests succeed steadily.
@@ -137,20 +141,23 @@ class ProgramStart:
             deadline = max(self._work_deadline_ns(), deadline_ns(settings.start_timeout or _SCRIPT_TIMEOUT_S))
         else:
             return
-        counts = partial(http_start.shows_work, writers=writers)
+        counts = partial(shows_work, settings=settings)
         experiment = PauseExperiment(watch, pause_file, counts, self.check_running)
         with watch.decoding_more():
             caused = await experiment.caused_changes(since_ns, deadline)
         if not caused:
             others = f" (your program commits: {listed(list(self._writes()))})" if self._writes() else ""
+            wanted = f"to {settings.must_write}" if isinstance(settings.must_write, str) else "of data"
             raise self._failure(
                 StageName.DATABASE,
-                f"no write of data was seen to depend on {sender}{others}",
+                f"no write {wanted} was seen to depend on {sender}{others}",
                 "Check the requests' fields, any login, and that your program commits",
-                "If the requests only read, if their work is stored much later, or if other work makes the same "
-                "changes, add must_write: false to outlast.yaml, or --set workload.command.must_write=false",
+                "If their work is an update, name its table in outlast.yaml, as in must_write: orders",
+                "Only if the requests just read, if their work is stored much later, or if other work makes the same "
+                "changes, turn this check off with must_write: false, or --set workload.command.must_write=false",
             )
-        self._rehearsal.note(StageName.REQUESTS, f"a pause shows that the requests cause: {listed(caused)}")
+        self.caused_changes = tuple(caused)
+        self._rehearsal.note(StageName.REQUESTS, f"{CAUSED_WRITES}{listed(caused)}")
 
     def _work_deadline_ns(self) -> int:
         return deadline_ns(max(scaled(_WORK_TIMEOUT_S), (self._settings.learn or 0) + _LATE_S))

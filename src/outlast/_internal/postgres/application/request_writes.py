@@ -14,6 +14,8 @@ from typing import Final
 
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.units import NS_PER_S
+from outlast._internal.postgres.application.login_pages import is_login_url, path_of
+from outlast._internal.postgres.application.settings import ProgramSettings
 from outlast._internal.postgres.application.watch import CommitWatch
 
 _POLL_S: Final = 0.1
@@ -28,6 +30,25 @@ _RARE_NS: Final = 45 * NS_PER_S
 """How long to wait for a rare change to recur."""
 _BACKLOG_NS: Final = 3 * NS_PER_S
 """How long a worker may take to store what the requests handed to it. One with rare batches gets longer."""
+
+
+def shows_work(change: str, settings: ProgramSettings) -> bool:
+    """Return whether a change, such as "insert TABLE", would show that the requests work.
+
+    A rejected request may write too: its visitor gets a session, or its user's row records the time of the visit.
+    """
+    kind, _, table = change.partition(" ")
+    if isinstance(settings.must_write, str):
+        return table == settings.must_write.removeprefix("public.")
+    if "session" in table.lower():
+        urls = [request.url for request in settings.http if not request.only_reads]
+        return any(is_login_url(url) or "session" in path_of(url).lower() for url in urls)
+    return kind != "update" or not _may_have_user(settings)
+
+
+def _may_have_user(settings: ProgramSettings) -> bool:
+    headers = {name.lower() for request in settings.http for name in request.headers}
+    return bool(settings.login or settings.has_load_script or headers - {"accept", "content-type"})
 
 
 class PauseExperiment:

@@ -41,6 +41,7 @@ from outlast._internal.postgres.application.primary_name import PrimaryName
 from outlast._internal.postgres.application.program_start import ProgramStart
 from outlast._internal.postgres.application.recorded import attempts, own_attempts, reported_ns, with_commits
 from outlast._internal.postgres.application.rehearsal import ProgramRehearsal
+from outlast._internal.postgres.application.request_writes import shows_work
 from outlast._internal.postgres.application.settings import ProgramSettings
 from outlast._internal.postgres.application.tables import Tables
 from outlast._internal.postgres.application.watch import CommitWatch, Measured
@@ -98,6 +99,7 @@ class ProgramSession:
         self._drain_file = self._host.folder / f"{config.name}{worker.DRAIN_SUFFIX}"
         self._pause_file = self._drain_file.with_suffix(worker.PAUSE_SUFFIX)
         self._is_drained = True
+        self._proved_changes: tuple[str, ...] = ()
         self._awaits_parts = False
         """Whether to wait for each of the program's activities to recover.
 
@@ -177,17 +179,29 @@ class ProgramSession:
     async def wait_until_working(self, first_fault_s: float | None) -> None:
         """Wait until the program is working, and then observe its normal activity. Raises ProgramNotStartedError."""
         must_write = self._settings.must_write
-        must_work = first_fault_s is not None or self._control is not None or must_write is True
+        must_work = first_fault_s is not None or self._control is not None or bool(must_write)
         start = ProgramStart(self._config, self._settings, self._rehearsal, self._watch, self._recent_ops)
         await start.wait(self._start_timeout_s, must_work=must_work)
         is_rehearsed = self._control is not None and first_fault_s is not None
+        if is_rehearsed and self._control and must_write:
+            self._control.exchange()  # the control may have run with another setting
+            is_rehearsed = bool(self._request_changes())
         must_prove = must_write is not False and not is_rehearsed
         await start.wait_for_work(
             self._activity if must_work else None, self._pause_file if must_prove else None
         )
+        self._proved_changes = start.caused_changes
+        if self._control and first_fault_s is None:
+            self._control.request_changes = start.caused_changes
         await self._learn(first_fault_s)
         if first_fault_s is not None:
             start.check_running()
+
+    def _request_changes(self) -> tuple[str, ...]:
+        """Return the changes that the requests must keep causing, as this run or its control has proved them."""
+        if self._proved_changes or self._control is None or self._settings.must_write is False:
+            return self._proved_changes
+        return tuple(change for change in self._control.request_changes if shows_work(change, self._settings))
 
     async def _learn(self, first_fault_s: float | None) -> None:
         """Observe the running program for long enough to know its regular activity by the time of the first fault."""
@@ -356,6 +370,10 @@ class ProgramSession:
                 for key, survey in sorted(self._rehearsal.surveys.items())
                 if http_start.is_unstated_redirect(settings.http[key], survey)
             ),
+            writing_requests=tuple(
+                key for key, request in enumerate(settings.http) if not request.only_reads
+            ),
+            request_changes=self._request_changes(),
         )
         if self._activity and self._printed and history.faults:
             history, record = self._printed.completed(history, record, self._activity.since_ns)

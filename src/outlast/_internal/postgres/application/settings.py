@@ -86,6 +86,17 @@ class _Paths(Parameter):
         return paths if all(isinstance(path, str) and path and "\0" not in path for path in paths) else None
 
 
+class _SwitchOrTable(Parameter):
+    @property
+    def expected(self) -> str:
+        return "true, false, or the name of a table"
+
+    def _accepted(self, value: Any) -> Any:
+        switch = super()._accepted(value)
+        is_table = switch is None and isinstance(value, str) and value.strip()
+        return value if is_table else switch
+
+
 def _command(value: object) -> Command:
     """Return the argv for a list of arguments or a shell command line, or () if the value is neither."""
     if isinstance(value, str) and value.strip():
@@ -162,11 +173,12 @@ COMMAND: Final = (
         "a file in which a drill without faults records the program, and with which a drill with faults compares it",
     ),
     *http_settings.PARAMETERS,
-    Parameter(
+    _SwitchOrTable(
         "must_write",
         "bool",
         None,
-        "require a write that depends on the requests other than GET, or on a load script; the default with faults",
+        "require a write, to this table or to any, that depends on the requests other than GET or on a load script; "
+        "the default with faults",
     ),
     *SHARED,
     Parameter(
@@ -210,7 +222,7 @@ class ProgramSettings:
     login: Sequence[http_settings.Request] = ()
     http_rate: float = 0
     http_timeout: float = http_settings.TIMEOUT_S
-    must_write: bool | None = None
+    must_write: bool | str | None = None
     """If None, a write is required only before a fault in a lab, from a program that reports no operations."""
     setup: Sequence[Command] = ()
     start_timeout: float | None = None

@@ -161,7 +161,7 @@ def invalidate_if_overloaded(
     """
     if lateness is None or not lateness.samples or finding.verdict not in (Verdict.FAIL, Verdict.UNKNOWN):
         return finding
-    if not definition_of(finding.name).may_be_late(finding.anomalies):
+    if finding.obstacle == "idle-requests" or not definition_of(finding.name).may_be_late(finding.anomalies):
         return finding
     if late := late_recovery(finding):
         # Only a delay after the healing explains a late recovery. The same delay also lengthened the whole outage.

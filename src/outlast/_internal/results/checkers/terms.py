@@ -11,8 +11,11 @@ CONCURRENT: Final = "concurrent"
 Runs that older releases of Outlast stored do not have this key.
 """
 
-Obstacle = Literal["overload", "no-final-read", "steps-left-out", "own-failure"]
-"""Why a check could not be completed reliably: overload, no final read, skipped steps, or a failure in Outlast."""
+Obstacle = Literal["overload", "no-final-read", "steps-left-out", "own-failure", "idle-requests"]
+"""Why a check could not be completed reliably.
+
+The reasons are overload, no final read, skipped steps, a failure in Outlast, and a program's requests that did no work.
+"""
 
 
 def split_brain_clause(anomalies: Collection[str], details: Mapping[str, object]) -> str:

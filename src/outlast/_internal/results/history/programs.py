@@ -104,6 +104,8 @@ class ProgramRecord:
         printed_errors: The errors that the program printed repeatedly after the first fault.
         comparison: How the end of the run compares with a control run, if there was one.
         redirecting: The indices of the ``requests`` that redirect, although the user stated no status for them.
+        writing_requests: The indices of the ``requests`` other than GET and HEAD.
+        request_changes: The changes that the rehearsal saw those requests, or a load script, cause.
     """
 
     workload: str
@@ -127,3 +129,5 @@ class ProgramRecord:
     printed_errors: tuple[ErrorSeries, ...] = ()
     comparison: ControlComparison | None = None
     redirecting: tuple[int, ...] = ()
+    writing_requests: tuple[int, ...] = ()
+    request_changes: tuple[str, ...] = ()

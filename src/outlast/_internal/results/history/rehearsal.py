@@ -13,6 +13,8 @@ from outlast._internal.base.private_files import write_private
 
 QUOTE_START: Final = "Its output ends with:"
 """The line of a failed stage after which the output is quoted."""
+CAUSED_WRITES: Final = "a pause shows that the requests cause: "
+"""The start of the stage that lists the requests' own writes."""
 _FILE: Final = "stages.jsonl"
 
 

@@ -42,6 +42,7 @@ _SIDECAR: Final = {
 }
 _PROGRAM_FORMS: Final[dict[str, dict[str, Any]]] = {
     "argv": _TEXTS,
+    "must_write": {"type": ["boolean", "string"]},
     "setup": {**_TEXTS, "items": _TEXTS},
     "processes": {"type": "object", "additionalProperties": _TEXTS},
     "env": {"type": "object", "additionalProperties": _SCALAR},

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -86,6 +87,7 @@ class ControlObservation:
 
     Attributes:
         since_ns: When the program started to work.
+        request_changes: The changes that the requests caused in the control's rehearsal.
     """
 
     def __init__(self, file: Path, trace: ActivityTrace, responses: ResponseLog, window_s: float) -> None:
@@ -96,6 +98,7 @@ class ControlObservation:
         self.comparison = ControlComparison(error="the run ended before the comparison")
         self.is_control = self.has_finished = False
         self.since_ns = 0
+        self.request_changes: tuple[str, ...] = ()
 
     def _own(self) -> MeasuredSeconds:
         return self._trace.between(self.since_ns, now_ns() - _READING_NS)
@@ -103,9 +106,10 @@ class ControlObservation:
     def exchange(self) -> None:
         """Publish this run's measures if it is the control, or else read the control's. Call this every second."""
         if self.is_control:
-            self._own().write(self._file)
+            replace(self._own(), request_changes=self.request_changes).write(self._file)
         elif control := MeasuredSeconds.read(self._file):
             self._control, self._written_s = control, self._file.stat().st_mtime
+            self.request_changes = control.request_changes
             self.has_finished = self._has_finished()
 
     def corrected(self, part: ProgramPart, rhythm: Rhythm) -> Rhythm | None:

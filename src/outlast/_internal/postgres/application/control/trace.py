@@ -36,12 +36,14 @@ class MeasuredSeconds:
     Attributes:
         start_s: The monotonic time of age 0.
         cpu_waits: The share of each second that was lost by waiting for a CPU. It is empty if that is unknown.
+        request_changes: The changes that the rehearsal saw the requests cause.
     """
 
     start_s: int
     length: int
     series: dict[Measure, Values]
     cpu_waits: tuple[float, ...] = ()
+    request_changes: tuple[str, ...] = ()
 
     def cpu_wait_shares(self) -> Values:
         return np.array(self.cpu_waits) if self.cpu_waits else np.zeros(self.length)
@@ -65,6 +67,7 @@ class MeasuredSeconds:
             "length": self.length,
             "series": series,
             "cpu_waits": self.cpu_waits,
+            "request_changes": self.request_changes,
         }
         with atomic_path(path) as new:
             write_private(new, json.dumps(_FORMAT | stored))
@@ -80,8 +83,9 @@ class MeasuredSeconds:
                 for kind, name, values in stored["series"]
             }
             cpu_waits = tuple(map(float, stored.get("cpu_waits", ())))
+            request_changes = tuple(map(str, stored.get("request_changes", ())))
             if _FORMAT.items() <= stored.items() and len(cpu_waits) in (0, length):
-                return cls(int(stored["start_s"]), length, series, cpu_waits)
+                return cls(int(stored["start_s"]), length, series, cpu_waits, request_changes)
         except FileNotFoundError:
             return None
         except (OSError, ValueError, LookupError, TypeError):

@@ -33,7 +33,10 @@ def with_comparison(finding: Finding, history: History, record: ProgramRecord) -
             f"{comparison.stopped_requests[0]} stopped succeeding in the run without a fault too. If the login "
             "expires or a rate limit applies, lengthen or raise it"
         )
-        return Finding(finding.name, Verdict.UNKNOWN, summary, limit=finding.limit)
+        stopped = Finding(finding.name, Verdict.UNKNOWN, summary, limit=finding.limit)
+        # Overload can make requests time out, but it does not turn them away.
+        is_turned_away = any(error.startswith(("HTTP 3", "HTTP 4")) for error in history.ops.error_names)
+        return replace(stopped, obstacle="idle-requests") if is_turned_away else stopped
     different = [measure for measure in comparison.measures if measure.result == "different"]
     if finding.verdict is Verdict.FAIL:
         is_vague = finding.cause is not None and finding.cause.rule == NEVER_RECONNECTED

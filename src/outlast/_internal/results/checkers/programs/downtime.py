@@ -90,7 +90,7 @@ class ProgramOutage(Outage):
         usual_ns = max(_pause_before_faults_ns(history, record, work_ns), control.pause_ns)
         if reason := _untested(history, record, work_ns, usual_ns):
             return Finding(self.name, Verdict.INVALID, reason, limit=self.limit)
-        history = _while_running(history, work_ns)
+        history = while_running(history, work_ns)
         if control.has_finished:
             if work_ns[-1] < max(fault.at_ns for fault in history.faults) + NS_PER_S:
                 summary = "your program's work ended at the time of the fault, as in the control run; give it more work"
@@ -384,7 +384,7 @@ def _untested(history: History, record: ProgramRecord, work_ns: I64, usual_ns: i
     return ""
 
 
-def _while_running(history: History, work_ns: I64) -> History:
+def while_running(history: History, work_ns: I64) -> History:
     """Cut the history at the program's last operation, if the program recovered and then exited by itself.
 
     In a run without faults, the history is also cut to start at the program's first operation.

@@ -14,6 +14,7 @@ from outlast._internal.results.checkers.availability.outage import availability
 from outlast._internal.results.checkers.base import Finding, Verdict, worst
 from outlast._internal.results.checkers.programs.control import with_comparison
 from outlast._internal.results.checkers.programs.downtime import ProgramOutage, writable_times_ns
+from outlast._internal.results.checkers.programs.request_work import missing_work_reason
 from outlast._internal.results.checkers.programs.requests import record_of
 from outlast._internal.results.checkers.programs.starvation import invalidate_as_starved, starved_requests
 from outlast._internal.results.history.history import History
@@ -58,9 +59,12 @@ class ServiceOutage(ProgramOutage):
     def check(self, history: History, deadline: int) -> Finding:
         """Report the downtime. O(n log n) for each URL."""
         finding = self._compared_downtime(history, deadline)
+        record = record_of(history, self.workload)
+        if finding.verdict is Verdict.PASS and (reason := missing_work_reason(history, record)):
+            return Finding(self.name, Verdict.UNKNOWN, reason, limit=self.limit, obstacle="idle-requests")
         if finding.verdict is not Verdict.FAIL:
             return finding
-        is_starved = starved_requests(history.ops, record_of(history, self.workload))
+        is_starved = starved_requests(history.ops, record)
         if not is_starved.any():
             return finding
         if self._compared_downtime(_as_answered(history, is_starved), deadline).verdict is Verdict.FAIL:
@@ -92,7 +96,7 @@ class ServiceOutage(ProgramOutage):
                 f"{label} kept redirecting while the cluster was down, so its redirect proves no work; check the "
                 "login and the form's fields, or state its status if it hands its work to another process"
             )
-            return replace(finding, verdict=Verdict.UNKNOWN, summary=summary)
+            return replace(finding, verdict=Verdict.UNKNOWN, summary=summary, obstacle="idle-requests")
         return _with_details(finding, availability=availability(history, self.workload, lasting=False))
 
     def _of_url(self, history: History, key: int, label: str, deadline: int) -> Finding:
