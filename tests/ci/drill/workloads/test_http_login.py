@@ -159,6 +159,8 @@ def test_a_url_that_only_leads_to_a_form_or_makes_no_query_is_refused(
     ("given", "message"),
     [
         ({"login": URL}, "requires http"),
+        ({"http": {"url": URL, "must_write": "orders"}}, "does not apply to the login, or to GET"),
+        ({"http": {"url": URL, "form": {}, "must_write": ["a"]}}, "true, false, or the name of a table"),
         ({"must_write": False}, "requires http, or a load script"),
         ({"http": URL, "must_write": True}, "does not apply to GET and HEAD"),
         ({"http": {"url": URL, "capture": {}}}, "works only under login"),

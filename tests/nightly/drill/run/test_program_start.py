@@ -207,6 +207,26 @@ async def test_the_writes_of_a_worker_do_not_count_for_the_requests(run, command
     assert bool(result.history.faults) != is_refused
 
 
+@pytest.mark.parametrize(
+    ("second", "text"),
+    [
+        (post("/orders"), "requests cause: insert started_orders"),
+        (
+            {**post("/visit"), "must_write": "started_sessions"},
+            "insert started_orders and insert started_sessions",
+        ),
+        (post("/static"), "no write of data was seen to depend on POST http://localhost:8000/static"),
+        ({**post("/static"), "must_write": False}, "requests cause: insert started_orders"),
+    ],
+    ids=["same table", "own table", "stores nothing", "only reads"],
+)
+async def test_each_request_must_cause_its_own_write(run, second, text):
+    result = await run(drill(login=post("/enter"), http=[post("/orders"), second]))
+    stage = next(stage for stage in read_stages(result.folder) if text in stage.text)
+    assert stage.has_failed == text.startswith("no write")
+    assert bool(result.history.faults) != stage.has_failed
+
+
 REPORTING_WORKER = """
 import itertools, os, time, psycopg
 with psycopg.connect(os.environ["DATABASE_URL"], autocommit=True) as db:
@@ -262,7 +282,7 @@ async def test_a_form_that_keeps_redirecting_during_an_outage_prevents_a_pass(ru
         "setup": TABLES,
         "argv": [sys.executable, "-c", SERVICE],
         "login": post("/enter"),
-        "http": [post("/orders"), post(path)],
+        "http": [post("/orders"), {**post(path), "must_write": False}],
     }
     timeline = [{"at": 4, "fault": "host_power_off", "on": "primary", "heal": 6}]
     document = {"workload": {"command": command}, "timeline": timeline, "duration": 90, "until": "recovered"}

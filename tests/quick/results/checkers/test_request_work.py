@@ -17,8 +17,7 @@ RECORD = ProgramRecord(
     "command",
     changes=(("insert orders",),),
     requests=("POST /orders",),
-    writing_requests=(0,),
-    request_changes=("insert orders",),
+    request_changes=((0, "insert orders"),),
 )
 ALWAYS = [tenths / 10 for tenths in range(300)]
 WHILE_UP = ALWAYS[:100] + ALWAYS[150:]
@@ -73,7 +72,9 @@ def test_requests_whose_work_is_missing_prevent_a_pass(tmp_path, successes_s, co
         ("update accounts", {"http": [FORM._replace(headers={"X-Api-Key": "$KEY"})]}, False),
         ("update accounts", {"login": [FORM], "must_write": "public.accounts"}, True),
         ("insert audit", {"must_write": "orders"}, False),
+        ("insert notes", {"must_write": "orders", "http": [FORM._replace(must_write="notes")]}, True),
     ],
 )
 def test_a_write_that_a_rejected_request_may_cause_does_not_count(change, settings, counts):
-    assert shows_work(change, ProgramSettings(**{"http": [FORM], **settings})) == counts
+    program = ProgramSettings(**{"http": [FORM], **settings})
+    assert shows_work(change, program.senders[0], program) == counts

@@ -110,10 +110,17 @@ def _list_caveats(assessment: Assessment) -> Iterator[SummaryItem]:
         yield SummaryItem(
             "Risk", f"{sentence(failure.title)} {sentence(failure.remaining_risk)}", USEFUL, rows_max=3
         )
+    unjudged = [
+        run
+        for run in assessment.inconclusive_runs
+        if assessment.failure_verdicts.get(run.failure) == "unknown"
+    ]
+    if assessment.program and unjudged:
+        yield SummaryItem("Cause", f"{unjudged[-1].failure}: {unjudged[-1].reason}.", USEFUL, rows_max=4)
     for stage in assessment.rehearsal:
         if stage.text.startswith(CAUSED_WRITES):
             writes = stage.text.removeprefix(CAUSED_WRITES)
-            text = f"The requests cause: {writes}. If that is not their work, set must_write to its table."
+            text = f"The requests cause: {writes}. Check that this is their real work."
             yield SummaryItem("Tested", text, USEFUL, rows_max=3)
     for assumption in assessment.assumed:
         yield SummaryItem("Assumed", sentence(assumption), USEFUL, rows_max=3)

@@ -45,13 +45,13 @@ class HttpStart(NamedTuple):
 
     Attributes:
         report: Receives each step of the start.
-        is_paused: Returns whether the requests that should write are left out for the moment.
+        is_paused: Returns whether the request with this index is left out for the moment.
     """
 
     login: Sequence[Request] = ()
     report: Callable[[WorkerReport], None] = lambda _report: None
     is_lab: bool = False
-    is_paused: Callable[[], bool] = lambda: False
+    is_paused: Callable[[int], bool] = lambda _key: False
 
 
 class HttpClient:
@@ -142,7 +142,7 @@ class HttpClient:
 
     def _send(self, number: int) -> None:
         key = (number - 1) % len(self._requests)
-        if self._is_paused() and not self._requests[key].only_reads:
+        if self._is_paused(key):
             return
         exchange = Exchange(self._requests[key], self._login.visitor(number), self._timeout_s)
         self._waiting[exchange] = client = self._free.pop()

@@ -37,6 +37,7 @@ class Request(NamedTuple):
         form: The fields of a form, which take the place of the body.
         status: The statuses that count as success, if the user states them.
         capture: For each new variable, its one source and what to take from that, as in ``{"json": "token"}``.
+        must_write: Overrides the program's setting of that name, unless it is None.
     """
 
     url: str
@@ -46,6 +47,7 @@ class Request(NamedTuple):
     form: dict[str, Any] | None = None
     status: Sequence[int] = ()
     capture: dict[str, dict[str, str]] | None = None
+    must_write: bool | str | None = None
 
     @property
     def only_reads(self) -> bool:
@@ -119,6 +121,26 @@ class _Rate(Parameter):
         return per_s if per_s >= 1 else None
 
 
+class _SwitchOrTable(Parameter):
+    @property
+    def expected(self) -> str:
+        return "true, false, or the name of a table"
+
+    def _accepted(self, value: Any) -> Any:
+        switch = super()._accepted(value)
+        is_table = switch is None and isinstance(value, str) and value.strip()
+        return value if is_table else switch
+
+
+_MUST_WRITE: Final = _SwitchOrTable(
+    "must_write",
+    "bool",
+    None,
+    "require each request other than GET, or a load script, to cause a write to this table or to any; "
+    "the default with faults",
+)
+
+
 class _Requests(Parameter):
     """A workload parameter that holds one HTTP request or a list of them.
 
@@ -161,7 +183,18 @@ class _Requests(Parameter):
         headers = _headers(given.get("headers", {}), f"{key}.headers")
         status = _statuses(given["status"], f"{key}.status") if "status" in given else ()
         capture = _captures(given["capture"], f"{key}.capture") if "capture" in given else None
-        return Request(given["url"], method, headers, map_texts(body, str), form, status, capture)
+        request = Request(given["url"], method, headers, map_texts(body, str), form, status, capture)
+        return self._with_must_write(request, given["must_write"], key) if "must_write" in given else request
+
+    def _with_must_write(self, request: Request, value: object, key: str) -> Request:
+        must_write = _MUST_WRITE.parse(value, key.removeprefix("workload."))
+        if must_write and (self.name == "login" or request.only_reads):
+            raise ConfigError(
+                "does not apply to the login, or to GET and HEAD requests",
+                key=f"{key}.must_write",
+                hint="remove it",
+            )
+        return request._replace(must_write=must_write)
 
 
 def _form(given: object, key: str) -> dict[str, list[str]]:
@@ -264,4 +297,5 @@ PARAMETERS: Final = (
         minimum=0.1,
         maximum=120,
     ),
+    _MUST_WRITE,
 )

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -19,13 +19,14 @@ from outlast._internal.postgres.application.activity import ActivityWatch
 from outlast._internal.postgres.application.http_settings import labels
 from outlast._internal.postgres.application.recorded import own_attempts, reported_ns
 from outlast._internal.postgres.application.rehearsal import ProgramRehearsal
-from outlast._internal.postgres.application.request_writes import PauseExperiment, shows_work
-from outlast._internal.postgres.application.settings import ProgramSettings
+from outlast._internal.postgres.application.request_writes import PauseExperiment, pausing, shows_work
+from outlast._internal.postgres.application.settings import ProgramSettings, Sender
 from outlast._internal.postgres.application.watch import CommitWatch
 from outlast._internal.postgres.clients.own_program import ENDED
 from outlast._internal.results.checkers.programs.losses import listed
 from outlast._internal.results.history.http import http_ops
 from outlast._internal.results.history.op import NEVER, Ops, Outcome
+from outlast._internal.results.history.programs import LOAD_SCRIPT, RequestChanges
 from outlast._internal.results.history.rehearsal import CAUSED_WRITES, StageName
 
 _POLL_S: Final = 0.1
@@ -60,7 +61,7 @@ class ProgramStart:
     ) -> None:
         self._config, self._settings, self._rehearsal = config, settings, rehearsal
         self._watch, self._recent_ops = watch, recent_ops
-        self.caused_changes: tuple[str, ...] = ()
+        self.caused_changes: RequestChanges = ()
 
     async def wait(self, timeout_s: float, *, must_work: bool) -> None:
         """Wait until the program is working, and until any HTTP requests succeed steadily.
@@ -95,12 +96,12 @@ class ProgramStart:
             await asyncio.sleep(_POLL_S)
         self._check_urls()
 
-    async def wait_for_work(self, activity: ActivityWatch | None, pause_file: Path | None) -> None:
+    async def wait_for_work(self, activity: ActivityWatch | None, pause_files: Mapping[int, Path]) -> None:
         """Wait until the requests have led to work in the database.
 
         Args:
             activity: Without it, the work is not checked.
-            pause_file: The file that pauses the requests. Without it, their writes are not told from the others.
+            pause_files: The file that pauses each sender. Without them, their writes are not told from the others.
         """
         since_ns = now_ns()
         deadline = self._work_deadline_ns()
@@ -111,8 +112,9 @@ class ProgramStart:
                 raise self._failure(StageName.DATABASE, problem)
             self.check_running()
             await asyncio.sleep(_POLL_S)
-        if activity and self._watch and pause_file and (self._settings.must_write or not has_reports):
-            await self._prove_writes(self._watch, pause_file)
+        if activity and self._watch and pause_files:
+            senders = [sender for sender in self._settings.senders if sender.must_write or not has_reports]
+            await self._prove_writes(self._watch, senders, pause_files)
         if self._watch is None:
             self._rehearsal.note(StageName.DATABASE, "not observed on an attached cluster")
         elif writes := self._writes():
@@ -127,37 +129,59 @@ class ProgramStart:
         if _first_failure(ops := self._recent_ops()):
             raise self._exited(ops)
 
-    async def _prove_writes(self, watch: CommitWatch, pause_file: Path) -> None:
-        """Check that some write depends on the requests that should write, or on the load script."""
-        settings, ops = self._settings, self._recent_ops()
-        writers = [request for request in settings.http if not request.only_reads]
-        if writers:
-            sender = " or ".join(labels(writers))
-            is_answered = http_ops(ops, self._config.workload) & ops.outcome_is(Outcome.OK)
-            since_ns, deadline = int(ops.invoke_ns[is_answered].min()), self._work_deadline_ns()
-        elif settings.has_load_script:
-            sender = "the load script in argv"
-            since_ns = now_ns()
-            deadline = max(self._work_deadline_ns(), deadline_ns(settings.start_timeout or _SCRIPT_TIMEOUT_S))
-        else:
-            return
-        counts = partial(shows_work, settings=settings)
-        experiment = PauseExperiment(watch, pause_file, counts, self.check_running)
-        with watch.decoding_more():
-            caused = await experiment.caused_changes(since_ns, deadline)
-        if not caused:
-            others = f" (your program commits: {listed(list(self._writes()))})" if self._writes() else ""
-            wanted = f"to {settings.must_write}" if isinstance(settings.must_write, str) else "of data"
-            raise self._failure(
-                StageName.DATABASE,
-                f"no write {wanted} was seen to depend on {sender}{others}",
-                "Check the requests' fields, any login, and that your program commits",
-                "If their work is an update, name its table in outlast.yaml, as in must_write: orders",
-                "Only if the requests just read, if their work is stored much later, or if other work makes the same "
-                "changes, turn this check off with must_write: false, or --set workload.command.must_write=false",
+    async def _prove_writes(
+        self, watch: CommitWatch, senders: list[Sender], pause_files: Mapping[int, Path]
+    ) -> None:
+        """Check that some write depends on each sender."""
+        for sender in senders:
+            with watch.decoding_more():
+                caused = await self._changes_of(sender, watch, pause_files)
+            if not caused:
+                others = f" (your program commits: {listed(list(self._writes()))})" if self._writes() else ""
+                wanted = f"to {sender.must_write}" if isinstance(sender.must_write, str) else "of data"
+                what = f"no write {wanted} was seen to depend on {sender.label}{others}"
+                raise self._failure(StageName.DATABASE, what, *self._advice_on_writes(sender))
+            self.caused_changes += tuple((sender.key, change) for change in caused)
+        if changes := sorted({change for _, change in self.caused_changes}):
+            self._rehearsal.note(StageName.REQUESTS, f"{CAUSED_WRITES}{listed(changes)}")
+
+    async def _changes_of(
+        self, sender: Sender, watch: CommitWatch, pause_files: Mapping[int, Path]
+    ) -> list[str]:
+        counts = partial(shows_work, sender=sender, settings=self._settings)
+        experiment = PauseExperiment(watch, pause_files[sender.key], counts, self.check_running)
+        if sender.key == LOAD_SCRIPT:
+            script_deadline = deadline_ns(self._settings.start_timeout or _SCRIPT_TIMEOUT_S)
+            return await experiment.caused_changes(now_ns(), max(self._work_deadline_ns(), script_deadline))
+        if others := [file for key, file in pause_files.items() if key != sender.key]:
+            # Try it alone, because the others may write to the same table. Then try it beside them, because it may
+            # need their rows, as a checkout needs a cart.
+            with pausing(others):
+                caused = await experiment.caused_changes(now_ns(), self._work_deadline_ns())
+            return caused or await experiment.caused_changes(now_ns(), self._work_deadline_ns())
+        ops = self._recent_ops()
+        is_answered = http_ops(ops, self._config.workload) & ops.outcome_is(Outcome.OK)
+        return await experiment.caused_changes(
+            int(ops.invoke_ns[is_answered].min()), self._work_deadline_ns()
+        )
+
+    def _advice_on_writes(self, sender: Sender) -> Iterator[str]:
+        yield "Check the requests' fields, any login, and that your program commits"
+        is_one_of_several = len(self._settings.senders) > 1
+        where = "beside that request's url" if is_one_of_several else "in outlast.yaml"
+        ignored = [change for change in self._writes() if not shows_work(change, sender, self._settings)]
+        if ignored and not isinstance(sender.must_write, str):
+            yield (
+                f"Not counted, because a rejected request may do that too: {listed(ignored)}. If that is its real "
+                f"work, add must_write: TABLE {where}"
             )
-        self.caused_changes = tuple(caused)
-        self._rehearsal.note(StageName.REQUESTS, f"{CAUSED_WRITES}{listed(caused)}")
+        elif ignored and is_one_of_several:
+            yield f"If its work is in another table, add must_write: TABLE {where}"
+        option = "" if is_one_of_several else ", or --set workload.command.must_write=false"
+        yield (
+            "Only if it just reads, if its work is stored much later, or if other work makes the same changes, turn "
+            f"this check off with must_write: false {where}{option}"
+        )
 
     def _work_deadline_ns(self) -> int:
         return deadline_ns(max(scaled(_WORK_TIMEOUT_S), (self._settings.learn or 0) + _LATE_S))

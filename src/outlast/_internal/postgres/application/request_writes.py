@@ -1,13 +1,14 @@
 """Finds out by an experiment which of a program's writes come from its requests.
 
 A worker's commits look like those of a request, and a rejected form may answer like an accepted one. Outlast therefore
-pauses the requests that should write. A change is theirs if it stops with them, and resumes with them.
+pauses each request that should write. A change is that request's if it stops with it, and resumes with it.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable, Mapping, Sequence
+import contextlib
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
 from pathlib import Path
 from typing import Final
@@ -15,7 +16,7 @@ from typing import Final
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.postgres.application.login_pages import is_login_url, path_of
-from outlast._internal.postgres.application.settings import ProgramSettings
+from outlast._internal.postgres.application.settings import ProgramSettings, Sender
 from outlast._internal.postgres.application.watch import CommitWatch
 
 _POLL_S: Final = 0.1
@@ -32,17 +33,16 @@ _BACKLOG_NS: Final = 3 * NS_PER_S
 """How long a worker may take to store what the requests handed to it. One with rare batches gets longer."""
 
 
-def shows_work(change: str, settings: ProgramSettings) -> bool:
-    """Return whether a change, such as "insert TABLE", would show that the requests work.
+def shows_work(change: str, sender: Sender, settings: ProgramSettings) -> bool:
+    """Return whether a change, such as "insert TABLE", would show that a request works.
 
     A rejected request may write too: its visitor gets a session, or its user's row records the time of the visit.
     """
     kind, _, table = change.partition(" ")
-    if isinstance(settings.must_write, str):
-        return table == settings.must_write.removeprefix("public.")
+    if isinstance(sender.must_write, str):
+        return table == sender.must_write.removeprefix("public.")
     if "session" in table.lower():
-        urls = [request.url for request in settings.http if not request.only_reads]
-        return any(is_login_url(url) or "session" in path_of(url).lower() for url in urls)
+        return is_login_url(sender.url) or "session" in path_of(sender.url).lower()
     return kind != "update" or not _may_have_user(settings)
 
 
@@ -51,8 +51,20 @@ def _may_have_user(settings: ProgramSettings) -> bool:
     return bool(settings.login or settings.has_load_script or headers - {"accept", "content-type"})
 
 
+@contextlib.contextmanager
+def pausing(files: Sequence[Path]) -> Iterator[None]:
+    """Keep the pause files in place until the block ends."""
+    try:
+        for file in files:
+            file.touch()
+        yield
+    finally:
+        for file in files:
+            file.unlink(missing_ok=True)
+
+
 class PauseExperiment:
-    """The experiment for one run.
+    """The experiment for one request, or for a load script.
 
     Args:
         pause_file: The worker pauses the requests, or the load script, while this file exists.
@@ -116,36 +128,33 @@ class PauseExperiment:
         return periods
 
     async def _pause(self, quiet_ns: Mapping[str, int]) -> list[str]:
-        """Pause the requests until some changes have stopped, and return those."""
+        """Pause the requests until some changes have stopped and the others are seen to go on. Return the former."""
         longest_ns = max(quiet_ns.values())
         deadline_ns = now_ns() + longest_ns + max(_BACKLOG_NS, longest_ns // 2)
         stopped: list[str] = []
-        self._pause_file.touch()
-        try:
-            while not stopped and now_ns() < deadline_ns:
+        with pausing([self._pause_file]):
+            while now_ns() < deadline_ns:
                 await self._poll()
-                stopped = [
-                    change for change, period_ns in quiet_ns.items() if self._is_quiet(change, period_ns)
-                ]
-        finally:
-            self._pause_file.unlink(missing_ok=True)
+                stopped = [change for change in quiet_ns if self._is_quiet(change, quiet_ns[change])]
+                others = quiet_ns.keys() - stopped
+                if stopped and not any(self._is_quiet(change, _QUIET_MIN_NS // 2) for change in others):
+                    break
         return stopped
 
     async def _resumed(self, stopped: Mapping[str, int], since_ns: int) -> list[str]:
         """Return the stopped changes that recur from the moment at which the requests resume."""
         waiting = dict(stopped)
+        resumed = []
         while waiting:
             await self._poll()
-            resumed = []
             for change, period_ns in list(waiting.items()):
                 times = self._times(change, since_ns)
                 if _longest_gap_ns([since_ns, *times, now_ns()]) >= period_ns:
                     del waiting[change]
                 elif len(times) >= _COMMITS_MIN:
                     resumed.append(change)
-            if resumed:
-                return resumed
-        return []
+                    del waiting[change]
+        return resumed
 
     def _times(self, change: str, since_ns: int) -> Sequence[int]:
         return [at_ns for at_ns in self._watch.work_ns[change] if at_ns > since_ns]

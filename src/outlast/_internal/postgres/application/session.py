@@ -52,7 +52,12 @@ from outlast._internal.results.checkers.causes.symptoms import first_fault_ns
 from outlast._internal.results.history.history import History
 from outlast._internal.results.history.http import last_steady_ns
 from outlast._internal.results.history.op import Ops, Outcome
-from outlast._internal.results.history.programs import OUTPUT_FILE, IdComparison, ProgramRecord
+from outlast._internal.results.history.programs import (
+    OUTPUT_FILE,
+    IdComparison,
+    ProgramRecord,
+    RequestChanges,
+)
 from outlast._internal.results.history.reading import read_recent, recordings
 
 _START_TIMEOUT_S: Final = 60.0
@@ -97,9 +102,11 @@ class ProgramSession:
         )
         self._control = self._printed.control if self._printed else None
         self._drain_file = self._host.folder / f"{config.name}{worker.DRAIN_SUFFIX}"
-        self._pause_file = self._drain_file.with_suffix(worker.PAUSE_SUFFIX)
+        self._pause_files = {
+            sender.key: worker.pause_file(self._drain_file, sender.key) for sender in settings.senders
+        }
         self._is_drained = True
-        self._proved_changes: tuple[str, ...] = ()
+        self._proved_changes: RequestChanges = ()
         self._awaits_parts = False
         """Whether to wait for each of the program's activities to recover.
 
@@ -154,7 +161,8 @@ class ProgramSession:
         self._log.unlink(missing_ok=True)
         shutil.rmtree(self._host.folder / private_directory.STORE, ignore_errors=True)
         self._drain_file.unlink(missing_ok=True)
-        self._pause_file.unlink(missing_ok=True)
+        for file in self._drain_file.parent.glob(f"{self._config.name}.pause*"):
+            file.unlink()
         primary = (await self._cluster.view()).primary or self._cluster.spec.nodes[0].name
         if self._watch:
             self._name.follow(primary)
@@ -178,17 +186,16 @@ class ProgramSession:
 
     async def wait_until_working(self, first_fault_s: float | None) -> None:
         """Wait until the program is working, and then observe its normal activity. Raises ProgramNotStartedError."""
-        must_write = self._settings.must_write
-        must_work = first_fault_s is not None or self._control is not None or bool(must_write)
+        demands_writes = self._settings.demands_writes
+        must_work = first_fault_s is not None or self._control is not None or demands_writes
         start = ProgramStart(self._config, self._settings, self._rehearsal, self._watch, self._recent_ops)
         await start.wait(self._start_timeout_s, must_work=must_work)
         is_rehearsed = self._control is not None and first_fault_s is not None
-        if is_rehearsed and self._control and must_write:
+        if is_rehearsed and self._control and demands_writes:
             self._control.exchange()  # the control may have run with another setting
-            is_rehearsed = bool(self._request_changes())
-        must_prove = must_write is not False and not is_rehearsed
+            is_rehearsed = self._pause_files.keys() <= dict(self._request_changes()).keys()
         await start.wait_for_work(
-            self._activity if must_work else None, self._pause_file if must_prove else None
+            self._activity if must_work else None, {} if is_rehearsed else self._pause_files
         )
         self._proved_changes = start.caused_changes
         if self._control and first_fault_s is None:
@@ -197,11 +204,16 @@ class ProgramSession:
         if first_fault_s is not None:
             start.check_running()
 
-    def _request_changes(self) -> tuple[str, ...]:
+    def _request_changes(self) -> RequestChanges:
         """Return the changes that the requests must keep causing, as this run or its control has proved them."""
-        if self._proved_changes or self._control is None or self._settings.must_write is False:
+        if self._proved_changes or self._control is None:
             return self._proved_changes
-        return tuple(change for change in self._control.request_changes if shows_work(change, self._settings))
+        senders = {sender.key: sender for sender in self._settings.senders}
+        return tuple(
+            (key, change)
+            for key, change in self._control.request_changes
+            if key in senders and shows_work(change, senders[key], self._settings)
+        )
 
     async def _learn(self, first_fault_s: float | None) -> None:
         """Observe the running program for long enough to know its regular activity by the time of the first fault."""
@@ -369,9 +381,6 @@ class ProgramSession:
                 key
                 for key, survey in sorted(self._rehearsal.surveys.items())
                 if http_start.is_unstated_redirect(settings.http[key], survey)
-            ),
-            writing_requests=tuple(
-                key for key, request in enumerate(settings.http) if not request.only_reads
             ),
             request_changes=self._request_changes(),
         )

@@ -10,6 +10,7 @@ from typing import Any, Final, NamedTuple
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.drill.workloads.parameters import Parameter, parse_all
 from outlast._internal.postgres.application import http_settings
+from outlast._internal.results.history.programs import LOAD_SCRIPT
 
 Command = tuple[str, ...]
 
@@ -64,6 +65,15 @@ class Sidecar(NamedTuple):
     port: int = 0
 
 
+class Sender(NamedTuple):
+    """A request that should cause a write. ``key`` is its index under ``http``, or ``LOAD_SCRIPT``."""
+
+    key: int
+    label: str
+    url: str
+    must_write: bool | str | None
+
+
 class _Sidecars(_Named):
     @property
     def expected(self) -> str:
@@ -84,17 +94,6 @@ class _Paths(Parameter):
     def _accepted(self, value: Any) -> list[str] | None:
         paths = list(value) if isinstance(value, list | tuple) else [value]
         return paths if all(isinstance(path, str) and path and "\0" not in path for path in paths) else None
-
-
-class _SwitchOrTable(Parameter):
-    @property
-    def expected(self) -> str:
-        return "true, false, or the name of a table"
-
-    def _accepted(self, value: Any) -> Any:
-        switch = super()._accepted(value)
-        is_table = switch is None and isinstance(value, str) and value.strip()
-        return value if is_table else switch
 
 
 def _command(value: object) -> Command:
@@ -173,13 +172,6 @@ COMMAND: Final = (
         "a file in which a drill without faults records the program, and with which a drill with faults compares it",
     ),
     *http_settings.PARAMETERS,
-    _SwitchOrTable(
-        "must_write",
-        "bool",
-        None,
-        "require a write, to this table or to any, that depends on the requests other than GET or on a load script; "
-        "the default with faults",
-    ),
     *SHARED,
     Parameter(
         "acked_ids",
@@ -272,6 +264,24 @@ class ProgramSettings:
     def has_load_script(self) -> bool:
         """Whether ``argv`` sends the requests, to a server among the ``processes``."""
         return bool(self.wait_for_port and self.processes and not self.http)
+
+    @property
+    def senders(self) -> list[Sender]:
+        """The requests, or the load script, that should each cause a write."""
+        senders = []
+        if self.has_load_script:
+            senders.append(Sender(LOAD_SCRIPT, "the load script in argv", "", self.must_write))
+        for key, label in enumerate(http_settings.labels(self.http)):
+            request = self.http[key]
+            must_write = self.must_write if request.must_write is None else request.must_write
+            if not request.only_reads:
+                senders.append(Sender(key, label, request.url, must_write))
+        return [sender for sender in senders if sender.must_write is not False]
+
+    @property
+    def demands_writes(self) -> bool:
+        """Whether the user has stated that a write is required."""
+        return any(sender.must_write for sender in self.senders)
 
     @property
     def commands(self) -> list[Sequence[str]]:

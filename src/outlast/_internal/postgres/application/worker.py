@@ -41,6 +41,7 @@ from outlast._internal.postgres.application.worker_reports import REPORTS_SUFFIX
 from outlast._internal.postgres.clients.connection_probe import probing_connections
 from outlast._internal.postgres.clients.own_program import CLIENTS, POLL_S, ProgramWorker
 from outlast._internal.results.history.heartbeat import Heartbeat, handle_signals
+from outlast._internal.results.history.programs import LOAD_SCRIPT
 from outlast._internal.results.history.rehearsal import StageName
 
 VARIABLE: Final = "OUTLAST_APPLICATION"
@@ -53,10 +54,13 @@ RESPONSES_SUFFIX: Final = ".responses"
 The drain file tells the worker to stop the requests, and also the main process once the file has any content. The
 worker writes its samples of the application's processes to the second, and the traits of its responses to the third.
 """
-PAUSE_SUFFIX: Final = ".pause"
-"""The suffix of the file that pauses the requests that should write, or else the main process."""
 PREPARED_SUFFIX: Final = ".prepared"
 """The suffix of the file in which a ``--setup`` process that stays writes its PID, once the set-up has succeeded."""
+
+
+def pause_file(file: Path, key: int) -> Path:
+    """Return the file, beside another of the worker's, that pauses a request or the load script while it exists."""
+    return file.with_suffix(f".pause{key}")
 
 
 class Application(TypedDict):
@@ -200,7 +204,7 @@ def _sending_requests(
             [Request(*fields) for fields in application["login"]],
             report,
             bool(application["runtime"]),
-            file.with_suffix(PAUSE_SUFFIX).exists,
+            lambda key: pause_file(file, key).exists(),
         ),
     )
     with ThreadPoolExecutor(1) as thread:
@@ -244,7 +248,7 @@ def _run(config: WorkerConfig, file: Path, application: Application, env: dict[s
         return {session: worker.label for worker in workers for session in worker.sessions[-2:]}
 
     samples, drain = file.with_suffix(SAMPLES_SUFFIX), file.with_suffix(DRAIN_SUFFIX)
-    pause = file.with_suffix(PAUSE_SUFFIX)
+    pause = pause_file(file, LOAD_SCRIPT)
     heartbeat = Heartbeat(config.ops_folder, "sampler of the program's processes")
     sampling = (
         sampling_processes(samples, labels, heartbeat) if application["runtime"] else contextlib.nullcontext()

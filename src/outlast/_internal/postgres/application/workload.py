@@ -124,8 +124,13 @@ class ApplicationWorkload(ProgramWorkload):
 
         stated = next(workload for workload in specs if workload.name == self.name).params
         settings = self._settings(stated)
-        for name in ("learn", "control", "must_write"):
-            if getattr(settings, name) and isinstance(context.cluster, ConfinesLoad):
+        of_labs = {
+            "learn": settings.learn,
+            "control": settings.control,
+            "must_write": settings.demands_writes,
+        }
+        for name, value in of_labs.items():
+            if value and isinstance(context.cluster, ConfinesLoad):
                 raise ConfigError(
                     "has no effect on an attached cluster, where the steady state is not observed",
                     key=f"workload.{self.name}.{name}",

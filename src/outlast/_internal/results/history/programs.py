@@ -12,6 +12,10 @@ from typing import Final
 from outlast._internal.results.history.comparison import ControlComparison
 from outlast._internal.results.history.steady_state import ErrorSeries, SteadyState
 
+LOAD_SCRIPT: Final = -1
+"""Takes the place of a request's index if the user's own script sends the requests."""
+RequestChanges = tuple[tuple[int, str], ...]
+"""Pairs of a request's index and a change that it causes, such as "insert TABLE"."""
 OUTPUT_FILE: Final = "output.log"
 COMMITS_SUFFIX: Final = "-commits"
 UNCERTAIN: Final = "the commit was discarded, and may have been acknowledged"
@@ -104,8 +108,7 @@ class ProgramRecord:
         printed_errors: The errors that the program printed repeatedly after the first fault.
         comparison: How the end of the run compares with a control run, if there was one.
         redirecting: The indices of the ``requests`` that redirect, although the user stated no status for them.
-        writing_requests: The indices of the ``requests`` other than GET and HEAD.
-        request_changes: The changes that the rehearsal saw those requests, or a load script, cause.
+        request_changes: What the rehearsal saw the requests cause.
     """
 
     workload: str
@@ -129,5 +132,4 @@ class ProgramRecord:
     printed_errors: tuple[ErrorSeries, ...] = ()
     comparison: ControlComparison | None = None
     redirecting: tuple[int, ...] = ()
-    writing_requests: tuple[int, ...] = ()
-    request_changes: tuple[str, ...] = ()
+    request_changes: RequestChanges = ()

@@ -24,6 +24,7 @@ from outlast._internal.results.history.comparison import (
     MeasureKind,
 )
 from outlast._internal.results.history.op import Ops
+from outlast._internal.results.history.programs import RequestChanges
 from outlast._internal.results.history.steady_state import PartKind, ProgramPart
 
 WINDOW_S_MIN: Final = 10
@@ -98,7 +99,7 @@ class ControlObservation:
         self.comparison = ControlComparison(error="the run ended before the comparison")
         self.is_control = self.has_finished = False
         self.since_ns = 0
-        self.request_changes: tuple[str, ...] = ()
+        self.request_changes: RequestChanges = ()
 
     def _own(self) -> MeasuredSeconds:
         return self._trace.between(self.since_ns, now_ns() - _READING_NS)

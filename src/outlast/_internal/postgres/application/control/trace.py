@@ -18,6 +18,7 @@ from outlast._internal.base.private_files import write_private
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.postgres.application.cpu_waits import CpuWaits
 from outlast._internal.results.history.comparison import MeasureKind
+from outlast._internal.results.history.programs import RequestChanges
 
 Values = NDArray[np.float64]
 Measure = tuple[MeasureKind, str]
@@ -43,7 +44,7 @@ class MeasuredSeconds:
     length: int
     series: dict[Measure, Values]
     cpu_waits: tuple[float, ...] = ()
-    request_changes: tuple[str, ...] = ()
+    request_changes: RequestChanges = ()
 
     def cpu_wait_shares(self) -> Values:
         return np.array(self.cpu_waits) if self.cpu_waits else np.zeros(self.length)
@@ -83,7 +84,9 @@ class MeasuredSeconds:
                 for kind, name, values in stored["series"]
             }
             cpu_waits = tuple(map(float, stored.get("cpu_waits", ())))
-            request_changes = tuple(map(str, stored.get("request_changes", ())))
+            request_changes = tuple(
+                (int(key), str(change)) for key, change in stored.get("request_changes", ())
+            )
             if _FORMAT.items() <= stored.items() and len(cpu_waits) in (0, length):
                 return cls(int(stored["start_s"]), length, series, cpu_waits, request_changes)
         except FileNotFoundError:

@@ -17,7 +17,7 @@ from outlast._internal.results.history.comparison import described_writes
 from outlast._internal.results.history.history import History
 from outlast._internal.results.history.http import requests_to
 from outlast._internal.results.history.op import I64, Outcome
-from outlast._internal.results.history.programs import ProgramRecord, commit_function
+from outlast._internal.results.history.programs import LOAD_SCRIPT, ProgramRecord, commit_function
 
 _QUIET_GAPS: Final = 3
 """A change has stopped once it is absent for this many times its usual gap, plus a margin."""
@@ -34,7 +34,7 @@ def missing_work_reason(history: History, record: ProgramRecord) -> str | None:
         return None
     ops = history.ops
     is_commit = ops.f_is(commit_function(record.workload))
-    for change in record.request_changes:
+    for request, change in record.request_changes:
         keys = [key for key, changes in enumerate(record.changes) if change in changes]
         commits_ns = np.sort(ops.complete_ns[is_commit & np.isin(ops.key, keys)])
         writes = described_writes(change)
@@ -43,13 +43,13 @@ def missing_work_reason(history: History, record: ProgramRecord) -> str | None:
                 f"the requests stopped causing {writes}, so their recovery was not tested. If the login expires, a "
                 "rate limit applies or the load script ends, lengthen or raise it"
             )
-        for key in record.writing_requests:
-            if count := _successes_without_commit(history, record, key, commits_ns):
-                return (
-                    f"{record.requests[key]} succeeded {plural(count, 'time')} without any {writes}, and none made up "
-                    "for them later. Check whether it hides database errors, or rejects its input. If it need not "
-                    "write, set must_write: false"
-                )
+        if request == LOAD_SCRIPT:
+            continue
+        if count := _successes_without_commit(history, record, request, commits_ns):
+            return (
+                f"{record.requests[request]} succeeded {plural(count, 'time')} without any {writes}, and none made "
+                "up for them later. Check whether it hides database errors"
+            )
     return None
 
 
