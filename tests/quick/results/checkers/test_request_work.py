@@ -1,5 +1,7 @@
 """The requests must keep causing their writes. The cluster is down from 10 s to 15 s of a run of 30 s."""
 
+from dataclasses import replace
+
 import pytest
 from histories import fault, s
 
@@ -24,12 +26,12 @@ WHILE_UP = ALWAYS[:100] + ALWAYS[150:]
 FORM = Request("http://localhost/orders", "POST", {}, None)
 
 
-def history_of(directory, successes_s, commits_s):
-    events = [(at_s, "command") for at_s in successes_s]
-    events += [(at_s, commit_function("command")) for at_s in commits_s]
+def history_of(directory, successes_s, commits_s, urls=1):
+    events = [(at_s, "command", key) for at_s in successes_s for key in range(urls)]
+    events += [(at_s, commit_function("command"), 0) for at_s in commits_s]
     with Recorder(directory / "ops", clients=1) as recorder:
-        for number, (at_s, function) in enumerate(sorted(events)):
-            recorder.invoke(0, recorder.function(function), number, s(at_s) + 2 * number, 0)
+        for number, (at_s, function, key) in enumerate(sorted(events)):
+            recorder.invoke(0, recorder.function(function), number, s(at_s) + 2 * number, key)
             recorder.complete(0, recorder.tag(Outcome.OK), 0, s(at_s) + 2 * number + 1)
         ops = read_recent([directory / "ops"], 0)
     return History(ops, (fault(10),), (), None, s(0), s(30), programs=(RECORD,))
@@ -60,6 +62,18 @@ def test_requests_whose_work_is_stored_support_a_pass(tmp_path, successes_s, com
 )
 def test_requests_whose_work_is_missing_prevent_a_pass(tmp_path, successes_s, commits_s, words):
     assert words in missing_work_reason(history_of(tmp_path, successes_s, commits_s), RECORD)
+
+
+@pytest.mark.parametrize("commits_of_first", [1, 12])
+@pytest.mark.parametrize("has_stopped", [False, True])
+def test_one_url_does_not_hide_another_that_stops_writing_to_its_table(
+    tmp_path, commits_of_first, has_stopped
+):
+    changes = ((0, "insert orders"), (1, "insert orders"))
+    record = replace(RECORD, requests=("POST /import", "POST /orders"), request_changes=changes)
+    commits_s = WHILE_UP * commits_of_first + (WHILE_UP[:100] if has_stopped else WHILE_UP)
+    reason = missing_work_reason(history_of(tmp_path, WHILE_UP, commits_s, urls=2), record)
+    assert "ended with fewer commits" in reason if has_stopped else reason is None
 
 
 @pytest.mark.parametrize(

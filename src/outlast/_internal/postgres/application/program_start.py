@@ -142,6 +142,8 @@ class ProgramStart:
                 what = f"no write {wanted} was seen to depend on {sender.label}{others}"
                 raise self._failure(StageName.DATABASE, what, *self._advice_on_writes(sender))
             self.caused_changes += tuple((sender.key, change) for change in caused)
+            if len(senders) > 1:
+                self._rehearsal.note(StageName.REQUESTS, f"{sender.label} causes: {listed(caused)}")
         if changes := sorted({change for _, change in self.caused_changes}):
             self._rehearsal.note(StageName.REQUESTS, f"{CAUSED_WRITES}{listed(changes)}")
 

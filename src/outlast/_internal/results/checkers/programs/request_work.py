@@ -10,7 +10,7 @@ from typing import Final
 import numpy as np
 
 from outlast._internal.base.units import NS_PER_S
-from outlast._internal.base.wording import plural
+from outlast._internal.base.wording import joined, plural
 from outlast._internal.results.checkers.programs.downtime import while_running
 from outlast._internal.results.checkers.programs.steady_state import MARGIN_NS
 from outlast._internal.results.history.comparison import described_writes
@@ -24,6 +24,7 @@ _QUIET_GAPS: Final = 3
 _NEAR_NS: Final = 3 * NS_PER_S // 10
 """A commit that is this close to a request may be that request's."""
 _RATIO_TOLERANCE: Final = 0.1
+_ENDING_NS: Final = 10 * NS_PER_S
 _UNSTORED_MIN: Final = 3
 """Fewer successes without a commit may come from the requests that were in flight at the fault."""
 
@@ -50,6 +51,12 @@ def missing_work_reason(history: History, record: ProgramRecord) -> str | None:
                 f"{record.requests[request]} succeeded {plural(count, 'time')} without any {writes}, and none made "
                 "up for them later. Check whether it hides database errors"
             )
+        sharing = [key for key, other in record.request_changes if other == change]
+        if len(sharing) > 1 and _lacks_one_writer(history, record, sharing, commits_ns):
+            return (
+                f"{joined([record.requests[key] for key in sharing])} ended with fewer commits of {writes} for each "
+                "success than before the fault. Check whether one of them has stopped storing its work"
+            )
     return None
 
 
@@ -72,14 +79,34 @@ def _has_stopped(history: History, record: ProgramRecord, commits_ns: I64) -> bo
     return silence_ns > _QUIET_GAPS * usual_gap_ns + MARGIN_NS
 
 
+def _successes(history: History, record: ProgramRecord, key: int) -> I64:
+    sent = requests_to(history.ops, record.workload, key)
+    return sent[history.ops.outcome_is(Outcome.OK)[sent]]
+
+
+def _lacks_one_writer(history: History, record: ProgramRecord, keys: list[int], commits_ns: I64) -> bool:
+    """Return whether URLs that make the same change ended the run without half of one URL's commits.
+
+    The control run compares rows, so a URL that writes many would hide one that no longer writes its few.
+    """
+    answered_ns = history.ops.complete_ns[np.concatenate([_successes(history, record, key) for key in keys])]
+    usual_successes = len(_before_faults(history, record, answered_ns))
+    if not usual_successes:
+        return False
+    commits_per_success = len(_before_faults(history, record, commits_ns)) / usual_successes
+    since_ns = history.end_ns - _ENDING_NS
+    last_successes = int(np.count_nonzero(answered_ns >= since_ns))
+    missing = last_successes * commits_per_success - int(np.count_nonzero(commits_ns >= since_ns))
+    return missing >= max(_UNSTORED_MIN, last_successes / len(keys) / 2)
+
+
 def _successes_without_commit(history: History, record: ProgramRecord, key: int, commits_ns: I64) -> int:
     """Count a URL's successes that had no commit near them, unless a queue has stored their work since.
 
     The result is 0 unless there was a commit for each success before the first fault.
     """
     ops, fault_ns = history.ops, _first_fault_ns(history)
-    sent = requests_to(ops, record.workload, key)
-    successes = sent[ops.outcome_is(Outcome.OK)[sent]]
+    successes = _successes(history, record, key)
     began_ns, answered_ns = ops.invoke_ns[successes], ops.complete_ns[successes]
     first_near = np.searchsorted(commits_ns, began_ns - _NEAR_NS)
     is_alone = first_near == np.searchsorted(commits_ns, answered_ns + _NEAR_NS)
