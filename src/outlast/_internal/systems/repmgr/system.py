@@ -11,6 +11,8 @@ import asyncio
 from collections.abc import Mapping
 from typing import Final
 
+import psycopg
+
 from outlast import sdk
 from outlast._internal.systems.repmgr import settings
 from outlast._internal.systems.repmgr.cluster import RepmgrCluster
@@ -131,7 +133,24 @@ async def _add_standby(cluster: RepmgrCluster, node: sdk.NodeSpec) -> None:
         await sdk.wait_for(
             lambda: pg.not_streaming(connection, [node.name]), TIMEOUT_S, f"{node.name} to start streaming"
         )
+    await _wait_for_primary_record(cluster, node.name)
     await standby.run("standby", "register", "--wait-sync")
+
+
+async def _wait_for_primary_record(cluster: RepmgrCluster, standby: str) -> None:
+    """Wait until a standby has replayed the primary's registration, by which its own registration finds the primary."""
+
+    async def missing() -> str:
+        try:
+            async with await cluster.connect(
+                standby, database=settings.DATABASE, timeout_s=TIMEOUT_S
+            ) as connection:
+                rows = await pg.fetch_within(connection, "SELECT node_id FROM repmgr.nodes", TIMEOUT_S)
+        except psycopg.Error as error:  # the database and the extension have to be replayed too
+            return str(error)
+        return "" if rows else "repmgr.nodes is empty"
+
+    await sdk.wait_for(missing, TIMEOUT_S, f"{standby} to replay the primary's registration")
 
 
 async def _add_witness(cluster: RepmgrCluster, witness: sdk.ServiceSpec) -> None:
