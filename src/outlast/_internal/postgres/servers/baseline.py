@@ -88,6 +88,13 @@ UNION ALL SELECT 'pg_hba.conf', (type, database, user_name, address, auth_method
 UNION ALL SELECT 'logical replication slots', slot_name FROM pg_replication_slots WHERE slot_type = 'logical'
 UNION ALL SELECT 'paused replay', '' WHERE {REPLAY_PAUSED}
 """
+_DATABASES_WITH_REPMGR_LOADED: Final = """
+SELECT datname FROM pg_database
+WHERE datallowconn AND NOT datistemplate AND current_setting('shared_preload_libraries') ~ 'repmgr'
+"""
+_HAS_REPMGR: Final = "SELECT true FROM pg_extension WHERE extname = 'repmgr'"
+_UPSTREAM_UNSEEN_S_MAX: Final = 3
+"""By default, repmgrd checks its upstream every two seconds. A longer interval only costs a new lab."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -146,6 +153,22 @@ async def return_to(baseline: Baseline, cluster: Cluster, *, same_primary: bool)
     for place, rows in (await _facts(cluster, primary)).items():
         if changed := rows ^ baseline.facts[place]:
             raise ClusterError(f"{', '.join(sorted({row[0] for row in changed}))} changed in {place}")
+    for node in cluster.spec.nodes:
+        if node.name != primary:
+            await _require_monitoring_repmgrd(cluster, node.name)
+
+
+async def _require_monitoring_repmgrd(cluster: Cluster, standby: str) -> None:
+    """Raise ClusterError if a standby has a repmgrd that is not monitoring its upstream.
+
+    One that has lost an election waits for the winner for a minute, even if the primary is back and the standby
+    streams. It would miss the next drill's fault.
+    """
+    for (database,) in await _rows(cluster, standby, _DATABASES_WITH_REPMGR_LOADED):
+        if await _rows(cluster, standby, _HAS_REPMGR, database):
+            [(unseen_s,)] = await _rows(cluster, standby, "SELECT repmgr.get_upstream_last_seen()", database)
+            if unseen_s > _UPSTREAM_UNSEEN_S_MAX:
+                raise ClusterError(f"repmgrd on {standby} has not seen its upstream for {unseen_s} s")
 
 
 async def _healthy_primary(cluster: Cluster) -> str:
@@ -166,17 +189,20 @@ async def _facts(cluster: Cluster, primary: str) -> dict[str, Rows]:
     return {**dict(zip(nodes, settings, strict=True)), "the database": contents, "the data files": files}
 
 
-async def _rows(cluster: Cluster, node: str, query: str) -> Rows:
+async def _rows(cluster: Cluster, node: str, query: str, database: str = "") -> Rows:
     fetch = partial(fetch_within, query=query, timeout_s=scaled(QUERY_TIMEOUT_S))
-    return frozenset(await _ask(cluster, node, fetch))
+    return frozenset(await _ask(cluster, node, fetch, database))
 
 
-async def _ask(cluster: Cluster, node: str, ask: Callable[[Connection], Awaitable[T]]) -> T:
-    """Call ``ask`` with a connection to the application's database. Any error is raised as ClusterError."""
+async def _ask(
+    cluster: Cluster, node: str, ask: Callable[[Connection], Awaitable[T]], database: str = ""
+) -> T:
+    """Call ``ask`` with a connection, by default to the application's database. Any error is raised as ClusterError."""
     if not isinstance(cluster, HasServers):
         raise ClusterError("cannot reset the data: the cluster has no PostgreSQL servers")
     try:
-        database, timeout_s = cluster.spec.database, scaled(QUERY_TIMEOUT_S)
+        database = database or cluster.spec.database
+        timeout_s = scaled(QUERY_TIMEOUT_S)
         connect = partial(cluster.connect, node, database=database, timeout_s=timeout_s)
         return await probe((cluster.lab.folder, node, database), connect, ask, psycopg.Error)
     except (psycopg.Error, OSError, TimeoutError) as error:
