@@ -102,6 +102,7 @@ def test_cookies_and_captured_values_reach_later_requests(site):
     [
         ({"url": "/denied", "form": {}}, "HTTP 403\nAnswer: CSRF failed."),
         ({"url": "/again", "form": {}}, "with the login form again"),
+        ({"url": "/again", "form": {}, "status": 302}, "with the login form again"),
         ({"url": "/token", "form": {}, "status": [302, 303]}, "HTTP 200, and not 302 or 303"),
         ({"url": "/form", "capture": {"A": {"field": "_csrf"}}}, "for A (field: _csrf). It has: csrf, token"),
         ({"url": "/form", "capture": {"A": {"json": "token"}}}, "nothing to capture for A (json: token)"),

@@ -6,6 +6,7 @@ import json
 import re
 import threading
 from collections.abc import Iterator, Mapping, Sequence
+from http import HTTPStatus
 from typing import Final
 from urllib.parse import unquote
 
@@ -72,17 +73,16 @@ class LoginSession:
         response = exchange.response
         if not response.status:
             return response, error
+        if response.status in request.status:
+            return response, ""
+        is_last_form = request is self._requests[-1] and not request.only_reads
+        if is_last_form and response.status < HTTPStatus.BAD_REQUEST and is_login_form(response.body):
+            again = "with the login form again. Check the user and the password"
+            return response, f"{_status_of(response)} {again}"
         if request.status:
-            expected = " or ".join(map(str, request.status))
-            is_expected = response.status in request.status
-            return response, "" if is_expected else f"{_status_of(response)}, and not {expected}"
+            return response, f"{_status_of(response)}, and not {' or '.join(map(str, request.status))}"
         if outcome is not Outcome.OK and not response.is_redirect:
             return response, _status_of(response)
-        if request is self._requests[-1] and not request.only_reads and is_login_form(response.body):
-            return (
-                response,
-                f"{_status_of(response)} with the login form again. Check the user and the password",
-            )
         return response, ""
 
     def _keep_cookies(self, response: Response) -> None:
