@@ -37,3 +37,42 @@ async def test_a_service_that_hides_database_errors_does_not_pass(run, status_of
     outage = result.report().check("outage")
     assert outage.verdict == verdict, outage.summary
     assert ("without any inserts into answered_orders" in outage.summary) == (verdict == "unknown")
+
+
+SLOW_SERVICE = """
+import http.server, os, time, psycopg
+class Shop(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        due = time.monotonic() + 0.09
+        while True:
+            try:
+                with psycopg.connect(os.environ["DATABASE_URL"], connect_timeout=2, tcp_user_timeout=2000) as db:
+                    db.execute("INSERT INTO answered_orders DEFAULT VALUES")
+                break
+            except psycopg.Error:
+                time.sleep(0.2)
+        time.sleep(max(0, due - time.monotonic()))
+        self.send_response(200)
+        self.end_headers()
+    def log_message(self, *arguments): pass
+http.server.HTTPServer.request_queue_size = 1000
+http.server.HTTPServer.handle_error = lambda *arguments: None
+http.server.HTTPServer(("127.0.0.1", 8000), Shop).serve_forever()
+"""
+
+
+@pytest.mark.parametrize(("rate", "verdict"), [("10/s", "fail"), ("2/s", "pass")])
+async def test_a_backlog_is_named_as_the_cause_and_a_lower_rate_cures_it(run, rate, verdict):
+    command = {
+        "setup": "psql -q -c 'CREATE TABLE IF NOT EXISTS answered_orders ()'",
+        "argv": [sys.executable, "-c", SLOW_SERVICE],
+        "http": {"url": "http://localhost:8000/orders", "form": {}},
+        "http_rate": rate,
+        "http_timeout": 1,
+    }
+    timeline = [{"at": 4, "fault": "host_power_off", "on": "primary", "heal": 6}]
+    document = {"workload": {"command": command}, "timeline": timeline, "duration": 40}
+    result = await run(json.dumps({**document, "checks": {"outage_s": 25}}))
+    outage = result.report().check("outage")
+    assert outage.verdict == verdict, outage.summary
+    assert ("http_rate" in str(outage.cause)) == (verdict == "fail")

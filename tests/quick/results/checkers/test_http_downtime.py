@@ -11,7 +11,7 @@ from outlast._internal.results.history.op import ABANDONED, Outcome
 from outlast._internal.results.history.programs import ProgramRecord
 from outlast._internal.results.history.reading import read_recent
 from outlast._internal.results.history.recorder import Recorder
-from outlast._internal.results.history.steady_state import SteadyState
+from outlast._internal.results.history.steady_state import PartKind, ProgramPart, SteadyState
 
 ERRORS = {"e": "HTTP 500", "t": "timeout", "a": ABANDONED}
 TOOK_NS = {"t": 5 * 10**9, "s": 2 * 10**9}
@@ -136,6 +136,24 @@ def test_waits_for_a_cpu_excuse_only_timeouts_among_slow_answers(history_of, aft
     state = SteadyState(ns(0), cpu_waits=(cpu_wait_share,) * 30)
     history = replace(history, programs=(replace(history.programs[0], steady_state=state),))
     assert checked(history).verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("other_url", "cpu_wait_share", "verdict", "is_backlog"),
+    [("t", 0.8, "invalid", False), ("t", 0.2, "fail", True), (".", 0.8, "fail", False)],
+    ids=["starved", "slow by itself", "one URL hangs"],
+)
+def test_a_working_program_whose_requests_all_time_out_has_a_backlog(
+    history_of, other_url, cpu_wait_share, verdict, is_backlog
+):
+    history = history_of(*(BEFORE + DOWN + letter * 100 + "." * 150 for letter in ("t", other_url)))
+    times_ns = tuple(ns(tenths / 10) for tenths in range(350) if not 50 <= tenths < 100)
+    queries = ProgramPart(PartKind.QUERIES, "web", times_ns)
+    state = SteadyState(ns(0), parts=(queries,), cpu_waits=(cpu_wait_share,) * 35)
+    history = replace(history, programs=(replace(history.programs[0], steady_state=state),))
+    finding = ServiceOutage("command", 12, lasting=False).check(history, 0)
+    assert finding.verdict == verdict
+    assert ("piled up" in str(finding.cause)) == is_backlog
 
 
 @pytest.mark.parametrize(

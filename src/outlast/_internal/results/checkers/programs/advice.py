@@ -12,6 +12,7 @@ DEAD_HOST: Final = "program-waits-for-dead-host"
 READ_ONLY: Final = "program-stays-on-read-only"
 OLD_ADDRESS: Final = "old-address"
 """The advice for a program whose new connections go to the wrong host. Several causes share it."""
+BACKLOG: Final = "backlog"
 NEVER_RECONNECTED: Final = "program-never-reconnected"
 EXITED: Final = "program-exited"
 
@@ -28,6 +29,10 @@ GENERAL: Final = {
         "Your program does reconnect, but each new connection must find the primary again. Connect by name, and do not "
         "keep an IP address from start-up or in a DNS cache. With a single address, target_session_attrs cannot help. "
         "With a list of hosts, name every node, and accept only a server that can write."
+    ),
+    BACKLOG: (
+        "If production gets fewer requests, set workload.command.http_rate to its rate. Otherwise add capacity, or "
+        "reject the requests that would have to wait for long."
     ),
     NEVER_RECONNECTED: (
         "After a connection error, discard the connection and open a new one, until that succeeds. "

@@ -12,6 +12,7 @@ from outlast._internal.base.units import NS_PER_S
 from outlast._internal.base.wording import plural
 from outlast._internal.results.checkers.availability.outage import availability
 from outlast._internal.results.checkers.base import Finding, Verdict, worst
+from outlast._internal.results.checkers.programs.backlog import backlog_cause, queued_requests
 from outlast._internal.results.checkers.programs.control import with_comparison
 from outlast._internal.results.checkers.programs.downtime import ProgramOutage, writable_times_ns
 from outlast._internal.results.checkers.programs.request_work import missing_work_reason
@@ -65,12 +66,19 @@ class ServiceOutage(ProgramOutage):
         if finding.verdict is not Verdict.FAIL:
             return finding
         is_starved = starved_requests(history.ops, record)
-        if not is_starved.any():
-            return finding
-        if self._compared_downtime(_as_answered(history, is_starved), deadline).verdict is Verdict.FAIL:
-            return finding
-        requests = plural(int(is_starved.sum()), "request")
-        return invalidate_as_starved(finding, f"{requests} timed out or conflicted for lack of a CPU")
+        if self._fails_only_by(is_starved, history, deadline):
+            requests = plural(int(is_starved.sum()), "request")
+            return invalidate_as_starved(finding, f"{requests} timed out or conflicted for lack of a CPU")
+        is_queued = queued_requests(history.ops, record)
+        if self._fails_only_by(is_queued, history, deadline):
+            return replace(finding, cause=backlog_cause(record, int(is_queued.sum())))
+        return finding
+
+    def _fails_only_by(self, requests: Mask, history: History, deadline: int) -> bool:
+        """Return whether a failed check would not have failed if these requests had succeeded."""
+        if not requests.any():
+            return False
+        return self._compared_downtime(_as_answered(history, requests), deadline).verdict is not Verdict.FAIL
 
     def _compared_downtime(self, history: History, deadline: int) -> Finding:
         return with_comparison(self._downtime(history, deadline), history, record_of(history, self.workload))
@@ -79,7 +87,12 @@ class ServiceOutage(ProgramOutage):
         labels, ops = record_of(history, self.workload).requests, history.ops
         if not labels:
             return ProgramOutage.check(self, history, deadline)
-        findings = [self._of_url(history, key, label, deadline) for key, label in enumerate(labels)]
+        # If the URLs share one downtime, the first is named, so put those with the most failures first.
+        has_failed = ~ops.outcome_is(Outcome.OK)
+        keys = sorted(
+            range(len(labels)), key=lambda key: -has_failed[requests_to(ops, self.workload, key)].sum()
+        )
+        findings = [self._of_url(history, key, labels[key], deadline) for key in keys]
         is_reported = ops.f_is(self.workload) & ~http_ops(ops, self.workload)
         if is_reported.any():
             findings.append(ProgramOutage.check(self, self._seeing(history, is_reported), deadline))

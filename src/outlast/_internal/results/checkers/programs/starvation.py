@@ -12,14 +12,13 @@ import numpy as np
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.results.checkers.base import Finding, Verdict
 from outlast._internal.results.checkers.overload import TOO_BUSY
+from outlast._internal.results.checkers.programs.backlog import SLOW_SHARE, queued_requests
 from outlast._internal.results.history.comparison import STARVED_SHARE
 from outlast._internal.results.history.http import TIMEOUT, requests_to
 from outlast._internal.results.history.op import I64, NEVER, Mask, Ops, Outcome
 from outlast._internal.results.history.programs import ProgramRecord
 from outlast._internal.results.history.steady_state import SteadyState
 
-_SLOW_SHARE: Final = 0.25
-"""An answer is slow if it took this share of the timeout."""
 _LOG_DELAY_NS: Final = 3 * NS_PER_S
 """How long an error may take to be read from a server's log."""
 
@@ -42,10 +41,13 @@ def starved_requests(ops: Ops, record: ProgramRecord) -> Mask:
             error = ops.error_text(request) or ""
             if error == TIMEOUT:
                 # If the other answers were quick, this request met something that hangs.
-                is_starved[request] = np.median(took_ns[answers]) > _SLOW_SHARE * took_ns[request]
+                is_starved[request] = np.median(took_ns[answers]) > SLOW_SHARE * took_ns[request]
             elif error.startswith("HTTP"):
                 rejected.append(request)
     is_starved[_match_conflicts(ops, rejected, state)] = True
+    for request in np.flatnonzero(queued_requests(ops, record)).tolist():
+        share = state.cpu_wait_share(int(ops.invoke_ns[request]), int(ops.complete_ns[request]))
+        is_starved[request] |= share > STARVED_SHARE
     return is_starved
 
 
