@@ -5,6 +5,7 @@ import shutil
 import pytest
 import yaml
 from benchmarks.detection import CORPUS
+from checkout import CHECKOUT
 from many_entries import edit
 from program import outlast
 from skips import needs
@@ -81,6 +82,11 @@ def test_a_sound_cluster_does_all_three(manager):
     assert "failed" not in {duty["state"] for duty in duties.values()}
     assert (duties["is rebuilt"]["label"] == "by an operator") == (manager != "patroni")
     assert len(duties["catches up"]["facts"]) == 3
+
+
+def test_a_node_that_the_lab_adds_to_a_single_file_is_rebuilt():
+    duties = cells(CHECKOUT / "examples/patroni/patroni.yml", REBUILD)
+    assert states(duties) == ["proved"] * 2, duties
 
 
 def test_pgbackrest_rebuilds_and_restores_from_the_backup_of_the_users_job(tmp_path):

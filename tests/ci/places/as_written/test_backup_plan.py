@@ -4,6 +4,7 @@ import shutil
 
 import pytest
 from benchmarks.detection import CORPUS
+from checkout import CHECKOUT
 from lab_ssh import EXAMPLE
 from many_entries import edit, spec_of
 
@@ -170,6 +171,14 @@ def test_a_lab_takes_a_first_backup_only_if_patroni_has_no_other_method(tmp_path
     stated = f"\n  create_replica_methods: {methods}\n  restore: {{command: pgbackrest restore}}"
     edit(directory, PATRONI, "\n  basebackup:", f"{stated}\n  basebackup:")
     assert is_only_restored(stack_of(spec_of(directory)), "db2") == expected
+
+
+def test_the_nodes_that_a_single_file_stands_for_have_its_methods(tmp_path):
+    shutil.copy(CHECKOUT / "examples/patroni/patroni.yml", tmp_path)
+    stated = "\n  create_replica_methods: [restore]\n  restore: {command: pgbackrest restore}"
+    edit(tmp_path, "patroni.yml", "\n  basebackup:", f"{stated}\n  basebackup:")
+    stack = stack_of(spec_of(tmp_path / "patroni.yml"))
+    assert [is_only_restored(stack, host) for host in ("db1", "db2", "db3", "etcd1")] == [True] * 3 + [False]
 
 
 def test_of_nodes_that_are_alike_one_is_rebuilt(tmp_path):

@@ -225,6 +225,16 @@ class PatroniDeployment:
         services = {service.host.origin_of(service.config): service for service in self.configured}
         return [self._node(services[local.stated.root.file], local) for local in self.configs]
 
+    def node_on(self, host: str) -> PatroniNode | None:
+        """Return the server that a host runs. ``nodes`` has only the first of the hosts that share a file."""
+        for service in self.services:
+            if service.host.name != host:
+                continue
+            for local in self.configs:
+                if local.stated.root.file == service.host.origin_of(service.config):
+                    return self._node(service, local)
+        return None
+
     @cached_property
     def reviewed_dynamics(self) -> list[PatroniDynamicConfig]:
         """Each dynamic configuration in the user's files that may take effect."""

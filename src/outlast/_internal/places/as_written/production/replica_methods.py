@@ -9,11 +9,13 @@ from outlast._internal.places.as_written.production.backup_jobs import with_scri
 
 def method_code(stack: Stack, host: str) -> dict[str, str]:
     """Return the command of each of a host's ``create_replica_methods``, with the scripts that it calls."""
-    code = {}
-    for node in Deployment.of(stack).patroni.nodes:
-        for name in node.replica_methods if node.service.host.name == host else ():
-            code[name] = with_scripts(node.service.host, node.postgresql[f"{name}.command"].text)
-    return code
+    node = Deployment.of(stack).patroni.node_on(host)
+    if node is None:
+        return {}
+    return {
+        name: with_scripts(node.service.host, node.postgresql[f"{name}.command"].text)
+        for name in node.replica_methods
+    }
 
 
 def pgbackrest_methods(stack: Stack, host: str) -> list[str]:

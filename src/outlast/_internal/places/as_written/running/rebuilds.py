@@ -15,6 +15,7 @@ from outlast._internal.base.errors import UnavailableError
 from outlast._internal.base.wording import joined
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
 from outlast._internal.deployment.model.pgpool import PgpoolInstance
 from outlast._internal.deployment.services import HostService, running
 from outlast._internal.deployment.stack.first_boot import ERASE_LINKED_DATA
@@ -112,9 +113,9 @@ class _PatroniRebuild(NodeRebuild):
 
     def method(self) -> UsedMethod:
         log = self._log().rpartition(self._log_before)[2] if self._log_before else self._log()
-        (node,) = [
-            node for node in Deployment.of(self._stack).patroni.nodes if node.service.host.name == self._node
-        ]
+        node = Deployment.of(self._stack).patroni.node_on(self._node)
+        if node is None:  # only variables configure it
+            return UsedMethod("Patroni's method basebackup", trouble=self._last_error(log))
         names, from_backup = node.replica_methods, pgbackrest_methods(self._stack, self._node)
         failed = [name for name in names if name in _FAILED_METHOD.findall(log)]
         used = next((name for name in names if name not in failed), names[-1])
@@ -143,7 +144,10 @@ class _KeeperRebuild(NodeRebuild):
 
     async def run(self, primary: str) -> None:
         deployment, lab = Deployment.of(self._stack), self._cluster.lab
-        (keeper,) = [node for node in deployment.keepers if node.service.host.name == self._node]
+        services = [
+            service for service in deployment.running("pg_autoctl") if service.host.name == self._node
+        ]
+        (keeper,) = [node for node in map(AutoctlNode.of, services) if not node.is_monitor]
         unit = keeper.service.unit
         with operator_log.recording(lab.folder, "rejoin", self._node) as steps:
             await self._stop_and_erase("pg_autoctl")
