@@ -40,7 +40,7 @@ def queued_requests(ops: Ops, record: ProgramRecord) -> Mask:
 
 
 def backlog_cause(record: ProgramRecord, count: int) -> Cause:
-    sentence = f"Your program resumed its work in time, but {count:,} requests timed out behind those that had piled up."
+    sentence = f"Your program resumed its work in time, but {count:,} requests timed out behind others that piled up."
     return cause_in_program(record, "program-slow-to-recover", sentence, permanent=False, advised=BACKLOG)
 
 
