@@ -4,7 +4,9 @@ import contextlib
 import io
 import json
 import shlex
+import socket
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
@@ -16,6 +18,8 @@ from outlast._internal.base.secrets import redacted_command, redacted_value
 from outlast._internal.drill.workloads.config import WorkerConfig
 from outlast._internal.postgres.application.environment import check_runnable
 from outlast._internal.postgres.application.http_client import HttpClient
+from outlast._internal.postgres.application.http_exchange import Exchange, Visitor
+from outlast._internal.postgres.application.http_settings import Request
 from outlast._internal.postgres.application.http_start import check_ports_free, unready
 from outlast._internal.postgres.application.settings import COMMAND, ProgramSettings
 from outlast._internal.results.history.http import RequestCounts, requests_to
@@ -106,6 +110,18 @@ def test_requests_go_on_while_earlier_ones_wait_until_their_timeout(tmp_path, se
     recorded = ops()
     assert recorded.invoke_ns[1] < recorded.complete_ns[0]
     assert (counts_of(recorded).succeeded, counts_of(recorded).errors) == (0, {})
+
+
+def test_a_response_that_is_cancelled_within_its_headers_is_no_success():
+    with socket.create_server(("127.0.0.1", 0)) as server, ThreadPoolExecutor(1) as thread:
+        request = Request(f"http://127.0.0.1:{server.getsockname()[1]}/orders", "POST", {}, None)
+        exchange = Exchange(request, Visitor({}, {}, {}), 5)
+        answer = thread.submit(exchange.run)
+        with server.accept()[0] as connection:
+            connection.recv(4096)
+            connection.sendall(b"HTTP/1.1 302 Found\r\n")
+            exchange.cancel()
+            assert answer.result(10)[1] == "timeout"
 
 
 def test_a_service_that_goes_away_refuses_requests(tmp_path, service):

@@ -78,6 +78,7 @@ class Exchange:
         self._visitor = visitor
         self._connection = HTTPConnection(*request.address, timeout=timeout_s)
         self._socket: socket.socket | None = None
+        self._is_cancelled = False
         self.response = Response(0, HTTPMessage(), b"")
         self.sent_ns = now_ns()
         self.deadline_ns = self.sent_ns + int(timeout_s * NS_PER_S)
@@ -100,6 +101,8 @@ class Exchange:
             return Outcome.FAIL, "a variable made a header invalid"
         finally:
             self._connection.close()
+        if self._is_cancelled:  # http.client takes headers that were cut off for complete ones
+            return Outcome.INFO, TIMEOUT
         status = self.response.status
         if self.response.is_redirect and is_turned_away(self._request.url, self.response.location):
             return Outcome.FAIL, f"HTTP {status}{TO_LOGIN}"
@@ -109,6 +112,7 @@ class Exchange:
 
     def cancel(self) -> None:
         """Shut the socket down, so that a slow response does not keep the request's thread alive."""
+        self._is_cancelled = True
         if self._socket:
             with contextlib.suppress(OSError):
                 self._socket.shutdown(socket.SHUT_RDWR)
