@@ -26,13 +26,15 @@ WHILE_UP = ALWAYS[:100] + ALWAYS[150:]
 FORM = Request("http://localhost/orders", "POST", {}, None)
 
 
-def history_of(directory, successes_s, commits_s, urls=1):
-    events = [(at_s, "command", key) for at_s in successes_s for key in range(urls)]
+def history_of(directory, successes_s, commits_s, urls=1, timeouts_s=()):
+    events = [(at_s, "command", key) for at_s in (*successes_s, *timeouts_s) for key in range(urls)]
     events += [(at_s, commit_function("command"), 0) for at_s in commits_s]
     with Recorder(directory / "ops", clients=1) as recorder:
         for number, (at_s, function, key) in enumerate(sorted(events)):
             recorder.invoke(0, recorder.function(function), number, s(at_s) + 2 * number, key)
-            recorder.complete(0, recorder.tag(Outcome.OK), 0, s(at_s) + 2 * number + 1)
+            is_late = function == "command" and at_s in timeouts_s
+            tag = recorder.tag(Outcome.INFO, error="timeout") if is_late else recorder.tag(Outcome.OK)
+            recorder.complete(0, tag, 0, s(at_s) + 2 * number + 1)
         ops = read_recent([directory / "ops"], 0)
     return History(ops, (fault(10),), (), None, s(0), s(30), programs=(RECORD,))
 
@@ -62,6 +64,11 @@ def test_requests_whose_work_is_stored_support_a_pass(tmp_path, successes_s, com
 )
 def test_requests_whose_work_is_missing_prevent_a_pass(tmp_path, successes_s, commits_s, words):
     assert words in missing_work_reason(history_of(tmp_path, successes_s, commits_s), RECORD)
+
+
+def test_the_commits_of_requests_that_timed_out_do_not_make_up_for_hidden_errors(tmp_path):
+    history = history_of(tmp_path, ALWAYS[:150] + ALWAYS[250:], WHILE_UP, timeouts_s=ALWAYS[150:250])
+    assert "without any inserts into orders" in missing_work_reason(history, RECORD)
 
 
 @pytest.mark.parametrize("commits_of_first", [1, 12])

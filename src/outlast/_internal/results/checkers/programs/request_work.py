@@ -15,7 +15,7 @@ from outlast._internal.results.checkers.programs.downtime import while_running
 from outlast._internal.results.checkers.programs.steady_state import MARGIN_NS
 from outlast._internal.results.history.comparison import described_writes
 from outlast._internal.results.history.history import History
-from outlast._internal.results.history.http import requests_to
+from outlast._internal.results.history.http import TIMEOUT, requests_to
 from outlast._internal.results.history.op import I64, Outcome
 from outlast._internal.results.history.programs import LOAD_SCRIPT, ProgramRecord, commit_function
 
@@ -123,7 +123,11 @@ def _successes_without_commit(history: History, record: ProgramRecord, key: int,
 
     is_later = answered_ns >= fault_ns
     alone = int(np.count_nonzero(is_alone & is_later))
-    unstored = np.count_nonzero(is_later) - np.count_nonzero(commits_ns >= fault_ns) / commits_per_success
+    # A request that timed out may still have committed, which must not make up for one that stored nothing.
+    sent = requests_to(ops, record.workload, key)
+    timeouts = np.count_nonzero(ops.error_is(TIMEOUT)[sent] & (ops.complete_ns[sent] >= fault_ns))
+    stored = np.count_nonzero(commits_ns >= fault_ns) / commits_per_success - timeouts
+    unstored = np.count_nonzero(is_later) - stored
     if min(alone, unstored) < _UNSTORED_MIN or 2 * unstored < alone:
         return 0
     return alone
