@@ -136,7 +136,8 @@ class StackCluster(HostControl, FeaturedServers):
             # Ignore errors here. If the connection is broken, the caller's next query reports that.
             with contextlib.suppress(psycopg.Error, OSError):
                 ((started,),) = await views.fetch_within(connection, f"SELECT {SERVER_START}", timeout_s)
-                note_servers(self._recordings, {started: node})
+                if self._recordings is not None:  # the workload may have ended during the query
+                    note_servers(self._recordings, {started: node})
         return connection
 
     async def connect_to_port(
