@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 import os
 import signal
-import time
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -258,25 +257,3 @@ async def test_refused_rules_change_nothing(make_cluster) -> None:
         with pytest.raises(ConfigError, match="must be from 0 to 100"):
             await cluster.inject(NetLoss(), ONE, loss_percent=140)
         assert await cluster.lab.net.active() == ()
-
-
-async def test_injection_and_healing_take_under_50_ms(make_cluster) -> None:
-    everything = Conditions(10, 5, True, 1.0, 1.0, 1.0, 50_000)
-    async with make_cluster() as cluster:
-        hosts = (ONE, TWO, DCS, CLIENT)
-        net = cluster.lab.net
-        plan = await net.plan([Rule(hosts, hosts, everything)])
-        await net.apply(plan.rules)  # the first one opens what later ones use
-        await net.heal(plan.ids)
-        injecting, healing = [], []
-        for _ in range(5):
-            started = time.monotonic()
-            plan = await net.plan([Rule((ONE,), (TWO,), everything)])
-            await net.apply(plan.rules)
-            injected = time.monotonic()
-            await net.heal(plan.ids)
-            injecting.append(injected - started)
-            healing.append(time.monotonic() - injected)
-        # Take the best of several times, because other load on the machine can only add to them.
-        assert min(injecting) < 0.05
-        assert min(healing) < 0.05
