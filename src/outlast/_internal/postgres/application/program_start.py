@@ -20,7 +20,7 @@ from outlast._internal.postgres.application.http_settings import labels
 from outlast._internal.postgres.application.recorded import own_attempts, reported_ns
 from outlast._internal.postgres.application.rehearsal import ProgramRehearsal
 from outlast._internal.postgres.application.request_writes import PauseExperiment, pausing, shows_work
-from outlast._internal.postgres.application.settings import ProgramSettings, Sender
+from outlast._internal.postgres.application.settings import ProgramSettings, WritingRequest
 from outlast._internal.postgres.application.watch import CommitWatch
 from outlast._internal.postgres.clients.own_program import ENDED
 from outlast._internal.results.checkers.programs.losses import listed
@@ -130,7 +130,7 @@ class ProgramStart:
             raise self._exited(ops)
 
     async def _prove_writes(
-        self, watch: CommitWatch, senders: list[Sender], pause_files: Mapping[int, Path]
+        self, watch: CommitWatch, senders: list[WritingRequest], pause_files: Mapping[int, Path]
     ) -> None:
         """Check that some write depends on each sender."""
         for sender in senders:
@@ -148,7 +148,7 @@ class ProgramStart:
             self._rehearsal.note(StageName.REQUESTS, f"{CAUSED_WRITES}{listed(changes)}")
 
     async def _changes_of(
-        self, sender: Sender, watch: CommitWatch, pause_files: Mapping[int, Path]
+        self, sender: WritingRequest, watch: CommitWatch, pause_files: Mapping[int, Path]
     ) -> list[str]:
         counts = partial(shows_work, sender=sender, settings=self._settings)
         experiment = PauseExperiment(watch, pause_files[sender.key], counts, self.check_running)
@@ -167,7 +167,7 @@ class ProgramStart:
             int(ops.invoke_ns[is_answered].min()), self._work_deadline_ns()
         )
 
-    def _advice_on_writes(self, sender: Sender) -> Iterator[str]:
+    def _advice_on_writes(self, sender: WritingRequest) -> Iterator[str]:
         yield "Check the requests' fields, any login, and that your program commits"
         is_one_of_several = len(self._settings.senders) > 1
         where = "beside that request's url" if is_one_of_several else "in outlast.yaml"

@@ -16,7 +16,7 @@ from typing import Final
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.postgres.application.login_pages import is_login_url, path_of
-from outlast._internal.postgres.application.settings import ProgramSettings, Sender
+from outlast._internal.postgres.application.settings import ProgramSettings, WritingRequest
 from outlast._internal.postgres.application.watch import CommitWatch
 
 _POLL_S: Final = 0.1
@@ -33,7 +33,7 @@ _BACKLOG_NS: Final = 3 * NS_PER_S
 """How long a worker may take to store what the requests handed to it. One with rare batches gets longer."""
 
 
-def shows_work(change: str, sender: Sender, settings: ProgramSettings) -> bool:
+def shows_work(change: str, sender: WritingRequest, settings: ProgramSettings) -> bool:
     """Return whether a change, such as "insert TABLE", would show that a request works.
 
     A rejected request may write too: its visitor gets a session, or its user's row records the time of the visit.

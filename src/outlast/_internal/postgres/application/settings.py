@@ -65,7 +65,7 @@ class Sidecar(NamedTuple):
     port: int = 0
 
 
-class Sender(NamedTuple):
+class WritingRequest(NamedTuple):
     """A request that should cause a write. ``key`` is its index under ``http``, or ``LOAD_SCRIPT``."""
 
     key: int
@@ -266,16 +266,16 @@ class ProgramSettings:
         return bool(self.wait_for_port and self.processes and not self.http)
 
     @property
-    def senders(self) -> list[Sender]:
+    def senders(self) -> list[WritingRequest]:
         """The requests, or the load script, that should each cause a write."""
         senders = []
         if self.has_load_script:
-            senders.append(Sender(LOAD_SCRIPT, "the load script in argv", "", self.must_write))
+            senders.append(WritingRequest(LOAD_SCRIPT, "the load script in argv", "", self.must_write))
         for key, label in enumerate(http_settings.labels(self.http)):
             request = self.http[key]
             must_write = self.must_write if request.must_write is None else request.must_write
             if not request.only_reads:
-                senders.append(Sender(key, label, request.url, must_write))
+                senders.append(WritingRequest(key, label, request.url, must_write))
         return [sender for sender in senders if sender.must_write is not False]
 
     @property
