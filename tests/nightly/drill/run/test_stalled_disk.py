@@ -2,11 +2,11 @@
 
 import json
 import subprocess
-import time
 
 import pytest
 from program import command
 from skips import needs, require
+from waiting import for_s, until
 
 from outlast._internal.lab.hosts import disks
 
@@ -46,10 +46,10 @@ def test_a_frozen_disk_is_not_blamed_on_the_cluster(lab_disk, tmp_path, stall_s,
     with subprocess.Popen(arguments, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
         assert any("running the workload" in line for line in process.stderr), process.stdout.read()
         subprocess.run(["sync", "--file-system", lab_disk], check=True, timeout=60)
-        time.sleep(2)  # the workload's warm-up
+        until(for_s(2), "the workload's warm-up")
         subprocess.run(["fsfreeze", "--freeze", lab_disk], check=True, timeout=60)
         try:
-            time.sleep(stall_s)
+            until(for_s(stall_s), "the end of the stall")
         finally:
             subprocess.run(["fsfreeze", "--unfreeze", lab_disk], check=True, timeout=60)
         report = json.loads(process.communicate(timeout=120)[0])
