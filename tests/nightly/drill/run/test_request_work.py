@@ -40,7 +40,7 @@ async def test_a_service_that_hides_database_errors_does_not_pass(run, status_of
 
 
 SLOW_SERVICE = """
-import http.server, os, time, psycopg
+import http.server, os, sys, time, psycopg
 class Shop(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         due = time.monotonic() + 0.09
@@ -57,15 +57,18 @@ class Shop(http.server.BaseHTTPRequestHandler):
     def log_message(self, *arguments): pass
 http.server.HTTPServer.request_queue_size = 1000
 http.server.HTTPServer.handle_error = lambda *arguments: None
-http.server.HTTPServer(("127.0.0.1", 8000), Shop).serve_forever()
+getattr(http.server, sys.argv[1])(("127.0.0.1", 8000), Shop).serve_forever()
 """
 
 
-@pytest.mark.parametrize(("rate", "verdict"), [("10/s", "fail"), ("2/s", "pass")])
-async def test_a_backlog_is_named_as_the_cause_and_a_lower_rate_cures_it(run, rate, verdict):
+@pytest.mark.parametrize(
+    ("server", "rate", "verdict"),
+    [("HTTPServer", "10/s", "fail"), ("HTTPServer", "2/s", "pass"), ("ThreadingHTTPServer", "10/s", "pass")],
+)
+async def test_a_backlog_is_named_as_the_cause_and_its_advice_cures_it(run, server, rate, verdict):
     command = {
         "setup": "psql -q -c 'CREATE TABLE IF NOT EXISTS answered_orders ()'",
-        "argv": [sys.executable, "-c", SLOW_SERVICE],
+        "argv": [sys.executable, "-c", SLOW_SERVICE, server],
         "http": {"url": "http://localhost:8000/orders", "form": {}},
         "http_rate": rate,
         "http_timeout": 1,

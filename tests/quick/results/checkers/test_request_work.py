@@ -98,4 +98,4 @@ def test_one_url_does_not_hide_another_that_stops_writing_to_its_table(
 )
 def test_a_write_that_a_rejected_request_may_cause_does_not_count(change, settings, counts):
     program = ProgramSettings(**{"http": [FORM], **settings})
-    assert shows_work(change, program.senders[0], program) == counts
+    assert shows_work(change, program.writing_requests[0], program) == counts

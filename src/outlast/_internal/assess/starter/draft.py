@@ -47,7 +47,7 @@ _REQUESTS: Final = """\
 # Requests that are sent ten times a second. Choose one that writes to the database.
 {guess}#   - url: {origin}/orders
 #     form: {{name: order $OUTLAST_REQUEST, {field}: $CSRF}}  # or body: {{...}} for JSON
-#     must_write: shop_order  # the table that only an accepted request writes to; needed for an update
+#     must_write: shop_order  # the table that only an accepted request writes to; an update behind a login needs it
 """
 
 

@@ -101,7 +101,7 @@ class ProgramStart:
 
         Args:
             activity: Without it, the work is not checked.
-            pause_files: The file that pauses each sender. Without them, their writes are not told from the others.
+            pause_files: The file that pauses each request. Without them, their writes are not told from the others.
         """
         since_ns = now_ns()
         deadline = self._work_deadline_ns()
@@ -113,8 +113,12 @@ class ProgramStart:
             self.check_running()
             await asyncio.sleep(_POLL_S)
         if activity and self._watch and pause_files:
-            senders = [sender for sender in self._settings.senders if sender.must_write or not has_reports]
-            await self._prove_writes(self._watch, senders, pause_files)
+            requests = [
+                request
+                for request in self._settings.writing_requests
+                if request.must_write or not has_reports
+            ]
+            await self._prove_writes(self._watch, requests, pause_files)
         if self._watch is None:
             self._rehearsal.note(StageName.DATABASE, "not observed on an attached cluster")
         elif writes := self._writes():
@@ -130,32 +134,32 @@ class ProgramStart:
             raise self._exited(ops)
 
     async def _prove_writes(
-        self, watch: CommitWatch, senders: list[WritingRequest], pause_files: Mapping[int, Path]
+        self, watch: CommitWatch, requests: list[WritingRequest], pause_files: Mapping[int, Path]
     ) -> None:
-        """Check that some write depends on each sender."""
-        for sender in senders:
+        """Check that some write depends on each request."""
+        for request in requests:
             with watch.decoding_more():
-                caused = await self._changes_of(sender, watch, pause_files)
+                caused = await self._changes_of(request, watch, pause_files)
             if not caused:
                 others = f" (your program commits: {listed(list(self._writes()))})" if self._writes() else ""
-                wanted = f"to {sender.must_write}" if isinstance(sender.must_write, str) else "of data"
-                what = f"no write {wanted} was seen to depend on {sender.label}{others}"
-                raise self._failure(StageName.DATABASE, what, *self._advice_on_writes(sender))
-            self.caused_changes += tuple((sender.key, change) for change in caused)
-            if len(senders) > 1:
-                self._rehearsal.note(StageName.REQUESTS, f"{sender.label} causes: {listed(caused)}")
+                wanted = f"to {request.must_write}" if isinstance(request.must_write, str) else "of data"
+                what = f"no write {wanted} was seen to depend on {request.label}{others}"
+                raise self._failure(StageName.DATABASE, what, *self._advice_on_writes(request))
+            self.caused_changes += tuple((request.key, change) for change in caused)
+            if len(requests) > 1:
+                self._rehearsal.note(StageName.REQUESTS, f"{request.label} causes: {listed(caused)}")
         if changes := sorted({change for _, change in self.caused_changes}):
             self._rehearsal.note(StageName.REQUESTS, f"{CAUSED_WRITES}{listed(changes)}")
 
     async def _changes_of(
-        self, sender: WritingRequest, watch: CommitWatch, pause_files: Mapping[int, Path]
+        self, request: WritingRequest, watch: CommitWatch, pause_files: Mapping[int, Path]
     ) -> list[str]:
-        counts = partial(shows_work, sender=sender, settings=self._settings)
-        experiment = PauseExperiment(watch, pause_files[sender.key], counts, self.check_running)
-        if sender.key == LOAD_SCRIPT:
+        counts = partial(shows_work, request=request, settings=self._settings)
+        experiment = PauseExperiment(watch, pause_files[request.key], counts, self.check_running)
+        if request.key == LOAD_SCRIPT:
             script_deadline = deadline_ns(self._settings.start_timeout or _SCRIPT_TIMEOUT_S)
             return await experiment.caused_changes(now_ns(), max(self._work_deadline_ns(), script_deadline))
-        if others := [file for key, file in pause_files.items() if key != sender.key]:
+        if others := [file for key, file in pause_files.items() if key != request.key]:
             # Try it alone, because the others may write to the same table. Then try it beside them, because it may
             # need their rows, as a checkout needs a cart.
             with pausing(others):
@@ -167,12 +171,12 @@ class ProgramStart:
             int(ops.invoke_ns[is_answered].min()), self._work_deadline_ns()
         )
 
-    def _advice_on_writes(self, sender: WritingRequest) -> Iterator[str]:
+    def _advice_on_writes(self, request: WritingRequest) -> Iterator[str]:
         yield "Check the requests' fields, any login, and that your program commits"
-        is_one_of_several = len(self._settings.senders) > 1
+        is_one_of_several = len(self._settings.writing_requests) > 1
         where = "beside that request's url" if is_one_of_several else "in outlast.yaml"
-        ignored = [change for change in self._writes() if not shows_work(change, sender, self._settings)]
-        if ignored and not isinstance(sender.must_write, str):
+        ignored = [change for change in self._writes() if not shows_work(change, request, self._settings)]
+        if ignored and not isinstance(request.must_write, str):
             yield (
                 f"Not counted, because a rejected request may do that too: {listed(ignored)}. If that is its real "
                 f"work, add must_write: TABLE {where}"

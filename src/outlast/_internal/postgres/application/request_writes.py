@@ -33,16 +33,16 @@ _BACKLOG_NS: Final = 3 * NS_PER_S
 """How long a worker may take to store what the requests handed to it. One with rare batches gets longer."""
 
 
-def shows_work(change: str, sender: WritingRequest, settings: ProgramSettings) -> bool:
+def shows_work(change: str, request: WritingRequest, settings: ProgramSettings) -> bool:
     """Return whether a change, such as "insert TABLE", would show that a request works.
 
     A rejected request may write too: its visitor gets a session, or its user's row records the time of the visit.
     """
     kind, _, table = change.partition(" ")
-    if isinstance(sender.must_write, str):
-        return table == sender.must_write.removeprefix("public.")
+    if isinstance(request.must_write, str):
+        return table == request.must_write.removeprefix("public.")
     if "session" in table.lower():
-        return is_login_url(sender.url) or "session" in path_of(sender.url).lower()
+        return is_login_url(request.url) or "session" in path_of(request.url).lower()
     return kind != "update" or not _may_have_user(settings)
 
 

@@ -103,7 +103,8 @@ class ProgramSession:
         self._control = self._printed.control if self._printed else None
         self._drain_file = self._host.folder / f"{config.name}{worker.DRAIN_SUFFIX}"
         self._pause_files = {
-            sender.key: worker.pause_file(self._drain_file, sender.key) for sender in settings.senders
+            request.key: worker.pause_file(self._drain_file, request.key)
+            for request in settings.writing_requests
         }
         self._is_drained = True
         self._proved_changes: RequestChanges = ()
@@ -208,11 +209,11 @@ class ProgramSession:
         """Return the changes that the requests must keep causing, as this run or its control has proved them."""
         if self._proved_changes or self._control is None:
             return self._proved_changes
-        senders = {sender.key: sender for sender in self._settings.senders}
+        requests = {request.key: request for request in self._settings.writing_requests}
         return tuple(
             (key, change)
             for key, change in self._control.request_changes
-            if key in senders and shows_work(change, senders[key], self._settings)
+            if key in requests and shows_work(change, requests[key], self._settings)
         )
 
     async def _learn(self, first_fault_s: float | None) -> None:

@@ -266,22 +266,22 @@ class ProgramSettings:
         return bool(self.wait_for_port and self.processes and not self.http)
 
     @property
-    def senders(self) -> list[WritingRequest]:
+    def writing_requests(self) -> list[WritingRequest]:
         """The requests, or the load script, that should each cause a write."""
-        senders = []
+        writing = []
         if self.has_load_script:
-            senders.append(WritingRequest(LOAD_SCRIPT, "the load script in argv", "", self.must_write))
+            writing.append(WritingRequest(LOAD_SCRIPT, "the load script in argv", "", self.must_write))
         for key, label in enumerate(http_settings.labels(self.http)):
             request = self.http[key]
             must_write = self.must_write if request.must_write is None else request.must_write
             if not request.only_reads:
-                senders.append(WritingRequest(key, label, request.url, must_write))
-        return [sender for sender in senders if sender.must_write is not False]
+                writing.append(WritingRequest(key, label, request.url, must_write))
+        return [request for request in writing if request.must_write is not False]
 
     @property
     def demands_writes(self) -> bool:
         """Whether the user has stated that a write is required."""
-        return any(sender.must_write for sender in self.senders)
+        return any(request.must_write for request in self.writing_requests)
 
     @property
     def commands(self) -> list[Sequence[str]]:

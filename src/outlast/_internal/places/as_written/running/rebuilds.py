@@ -114,8 +114,8 @@ class _PatroniRebuild(NodeRebuild):
     def method(self) -> UsedMethod:
         log = self._log().rpartition(self._log_before)[2] if self._log_before else self._log()
         node = Deployment.of(self._stack).patroni.node_on(self._node)
-        if node is None:  # only variables configure it
-            return UsedMethod("Patroni's method basebackup", trouble=self._last_error(log))
+        if node is None:  # no file shows its methods
+            return UsedMethod("Patroni's own rebuild", trouble=self._last_error(log))
         names, from_backup = node.replica_methods, pgbackrest_methods(self._stack, self._node)
         failed = [name for name in names if name in _FAILED_METHOD.findall(log)]
         used = next((name for name in names if name not in failed), names[-1])

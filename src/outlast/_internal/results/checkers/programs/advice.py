@@ -31,8 +31,8 @@ GENERAL: Final = {
         "With a list of hosts, name every node, and accept only a server that can write."
     ),
     BACKLOG: (
-        "If production gets fewer requests, set workload.command.http_rate to its rate. Otherwise add capacity, or "
-        "reject the requests that would have to wait for long."
+        "If production gets fewer requests, set workload.command.http_rate to its rate. Otherwise let your "
+        "program handle more requests at once."
     ),
     NEVER_RECONNECTED: (
         "After a connection error, discard the connection and open a new one, until that succeeds. "

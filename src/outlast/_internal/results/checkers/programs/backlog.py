@@ -17,7 +17,7 @@ from outlast._internal.results.history.op import I64, Mask, Ops, Outcome
 from outlast._internal.results.history.programs import ProgramRecord, commit_function
 from outlast._internal.results.history.steady_state import PartKind
 
-SLOW_SHARE: Final = 0.25
+_SLOW_SHARE: Final = 0.25
 """An answer is slow if it took this share of the timeout."""
 
 
@@ -33,10 +33,14 @@ def queued_requests(ops: Ops, record: ProgramRecord) -> Mask:
         period_ns = ops.invoke_ns[request], ops.complete_ns[request]
         first_work, last_work = np.searchsorted(work_ns, period_ns)
         first, last = np.searchsorted(answered_ns, period_ns)
-        # If the other answers were quick, this request met something that hangs.
-        is_slow = first == last or np.median(took_ns[answered[first:last]]) > SLOW_SHARE * took_ns[request]
+        is_slow = first == last or were_slow_too(took_ns, answered[first:last], request)
         is_queued[request] = first_work < last_work and is_slow
     return is_queued
+
+
+def were_slow_too(took_ns: I64, answers: I64, timed_out: int) -> bool:
+    """Return whether the answers during a timeout were slow. If not, that request met something that hangs."""
+    return bool(np.median(took_ns[answers]) > _SLOW_SHARE * took_ns[timed_out])
 
 
 def backlog_cause(record: ProgramRecord, count: int) -> Cause:
@@ -46,9 +50,21 @@ def backlog_cause(record: ProgramRecord, count: int) -> Cause:
 
 def _work_ns(ops: Ops, record: ProgramRecord) -> I64:
     """Return when the requests' changes were committed. If none are known, return when the program ran queries."""
-    if caused := {change for _, change in record.request_changes}:
-        keys = [key for key, changes in enumerate(record.changes) if caused.intersection(changes)]
-        return np.sort(ops.complete_ns[ops.f_is(commit_function(record.workload)) & np.isin(ops.key, keys)])
+    return _commits_ns(ops, record) if record.request_changes else _queries_ns(record)
+
+
+def _commits_ns(ops: Ops, record: ProgramRecord) -> I64:
+    caused = {change for _, change in record.request_changes}
+    keys = [key for key, changes in enumerate(record.changes) if caused.intersection(changes)]
+    is_commit = ops.f_is(commit_function(record.workload))
+    is_caused = np.isin(ops.key, keys)
+    return np.sort(ops.complete_ns[is_commit & is_caused])
+
+
+def _queries_ns(record: ProgramRecord) -> I64:
     parts = record.steady_state.parts if record.steady_state else ()
-    times_ns = [at_ns for part in parts if part.kind is PartKind.QUERIES for at_ns in part.times_ns]
+    times_ns: list[int] = []
+    for part in parts:
+        if part.kind is PartKind.QUERIES:
+            times_ns.extend(part.times_ns)
     return np.array(sorted(times_ns), np.int64)

@@ -12,7 +12,7 @@ import numpy as np
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.results.checkers.base import Finding, Verdict
 from outlast._internal.results.checkers.overload import TOO_BUSY
-from outlast._internal.results.checkers.programs.backlog import SLOW_SHARE, queued_requests
+from outlast._internal.results.checkers.programs.backlog import queued_requests, were_slow_too
 from outlast._internal.results.history.comparison import STARVED_SHARE
 from outlast._internal.results.history.http import TIMEOUT, requests_to
 from outlast._internal.results.history.op import I64, NEVER, Mask, Ops, Outcome
@@ -40,8 +40,7 @@ def starved_requests(ops: Ops, record: ProgramRecord) -> Mask:
         for request, answers in _failed_among_answers(ops, requests_to(ops, record.workload, key), state):
             error = ops.error_text(request) or ""
             if error == TIMEOUT:
-                # If the other answers were quick, this request met something that hangs.
-                is_starved[request] = np.median(took_ns[answers]) > SLOW_SHARE * took_ns[request]
+                is_starved[request] = were_slow_too(took_ns, answers, request)
             elif error.startswith("HTTP"):
                 rejected.append(request)
     is_starved[_match_conflicts(ops, rejected, state)] = True
