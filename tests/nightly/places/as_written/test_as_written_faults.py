@@ -9,6 +9,7 @@ from skips import cannot, needs
 from sound_files import write
 from waiting import until
 
+from outlast._internal.drill.faults.disk import disk_full
 from outlast._internal.lab.hosts.agent import clocks, memory
 
 pytestmark = [
@@ -240,6 +241,21 @@ def test_the_whole_cluster_stops_with_or_without_its_dcs(standby, dcs, etcd):
 def test_a_fault_proves_its_effect_and_the_cluster_recovers(standby, words):
     cannot(memory.unavailable() if "oom" in words else clocks.unavailable() if "clock" in words else None)
     assert inject(*words.split()) in HOSTS
+
+
+@slow
+def test_a_full_disk_crashes_a_server_that_can_no_longer_start_a_session(standby, monkeypatch):
+    fill = disk_full._fill
+
+    def fill_and_invalidate(root, left_bytes):
+        fill(root, left_bytes)
+        caches = list(root.glob("srv/shop/base/*/pg_internal.init"))
+        assert caches
+        for cache in caches:  # as an ANALYZE of a catalog does, but without freeing a block
+            cache.rename(cache.with_name("invalid"))
+
+    monkeypatch.setattr(disk_full, "_fill", fill_and_invalidate)
+    assert inject("wal_full", "primary") == other(standby)
 
 
 @pytest.mark.parametrize(

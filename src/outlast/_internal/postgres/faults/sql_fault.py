@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager
 from typing import Any, Final
 
 import psycopg
@@ -26,6 +27,22 @@ class SqlFault(OnServers):
     scope = Scope.NODES
 
 
+@asynccontextmanager
+async def session_on(
+    cluster: Cluster, node: str, *, timeout_s: float | None = None, database: str = "postgres"
+) -> AsyncIterator[psycopg.AsyncConnection[tuple[Any, ...]]]:
+    """Connect to a node for the length of a block. In a lab, it logs in as the superuser. Raises SqlError."""
+    assert isinstance(cluster, HasServers)
+    try:
+        connection = await cluster.connect(node, database=database, timeout_s=timeout_s or scaled(TIMEOUT_S))
+        try:
+            yield connection
+        finally:
+            await connection.close()
+    except (psycopg.Error, OSError, TimeoutError) as error:
+        raise SqlError(node, error) from error
+
+
 async def rows(
     cluster: Cluster,
     node: str,
@@ -35,17 +52,10 @@ async def rows(
     timeout_s: float | None = None,
     database: str = "postgres",
 ) -> list[tuple[Any, ...]]:
-    """Run a query on a node and return its rows. In a lab, it runs as the superuser. Raises SqlError."""
-    assert isinstance(cluster, HasServers)
-    try:
-        connection = await cluster.connect(node, database=database, timeout_s=timeout_s or scaled(TIMEOUT_S))
-        try:
-            cursor = await connection.execute(query.encode(), tuple(values) or None)
-            return await cursor.fetchall() if cursor.description else []
-        finally:
-            await connection.close()
-    except (psycopg.Error, OSError, TimeoutError) as error:
-        raise SqlError(node, error) from error
+    """Run a query on a node and return its rows. Raises SqlError."""
+    async with session_on(cluster, node, timeout_s=timeout_s, database=database) as connection:
+        cursor = await connection.execute(query.encode(), tuple(values) or None)
+        return await cursor.fetchall() if cursor.description else []
 
 
 async def one_row(

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import random
 from collections.abc import Mapping
+from contextlib import AsyncExitStack, suppress
 from typing import Final
+
+import psycopg
 
 from outlast._internal.base.documents import JSON
 from outlast._internal.base.errors import HostError
@@ -13,7 +16,7 @@ from outlast._internal.drill.faults.disk.disk_full import DiskFull
 from outlast._internal.drill.faults.scope import Scope
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.postgres.faults.servers import host_pids
-from outlast._internal.postgres.faults.sql_fault import SqlFault, one_row, rows
+from outlast._internal.postgres.faults.sql_fault import SqlFault, one_row, session_on
 
 SEGMENTS_MAX: Final = 64
 """The maximum number of WAL switches that the fault forces.
@@ -64,13 +67,17 @@ class WalFull(DiskFull, SqlFault):
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Fill the disk, then switch WAL segments until the server has used up its preallocated segment files."""
-        await super().act(cluster, injection)
-        for target in injection.targets:
-            for _segment in range(SEGMENTS_MAX):
-                try:
-                    await rows(cluster, target, _NEXT_SEGMENT)
-                except HostError:
-                    break  # The server has panicked or Patroni has demoted it. effective() checks the result.
+        async with AsyncExitStack() as stack:
+            # Connect first. A new session may have to rewrite pg_internal.init, which fails on a full disk.
+            sessions = [
+                await stack.enter_async_context(session_on(cluster, node)) for node in injection.targets
+            ]
+            await super().act(cluster, injection)
+            for session in sessions:
+                # An error means that the server has panicked or was demoted. effective() checks the result.
+                with suppress(psycopg.Error, OSError):
+                    for _segment in range(SEGMENTS_MAX):
+                        await session.execute(_NEXT_SEGMENT)
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         """Check that the disk is full and that the original checkpointer has exited."""
