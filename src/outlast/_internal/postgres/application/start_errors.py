@@ -19,6 +19,8 @@ _ERROR_LINE: Final = re.compile(r"(?i)\S.*?(error|exception|fatal|panic|denied|r
 _NO_EXTENSION: Final = re.compile(r'extension "([\w-]+)" is not available|/([\w-]+)\.control"')
 _NO_RIGHT_TO_EXTENSION: Final = re.compile(r'permission denied to create extension "([\w-]+)"')
 _NEEDS_SUPERUSER: Final = re.compile(r"permission denied to |must be superuser")
+_LOCAL_DATABASE: Final = r"(localhost|127\.0\.0\.1|::1)\W+(port )?5432\b|\.s\.PGSQL\.5432"
+_NO_CONNECTION: Final = r"refused|no such file|connect call failed|(can't|cannot|failed to) (reach|connect)"
 _HINTS: Final = {
     r"PGPASSWORD|password must be a string|no password supplied": (
         "To pass the password, add --set 'workload.command.env.PGPASSWORD=$OUTLAST_PASSWORD'"
@@ -29,9 +31,10 @@ _HINTS: Final = {
     r"could not match \d+ port numbers": (
         "PGPORT lists a port for each node, so use $OUTLAST_PORT together with $OUTLAST_HOST"
     ),
-    r"(?i)(localhost|127\.0\.0\.1|::1)\W+(port )?5432\b|\.s\.PGSQL\.5432": (
+    # Both must be in one line, because a program may also print its defaults before it fails for another reason.
+    rf"(?im)^(?=.*({_LOCAL_DATABASE})).*({_NO_CONNECTION})": (
         "The database is not on localhost. Set your program's own variable under env, as in DB_HOST: $OUTLAST_HOST. "
-        "If you have, the program prefers a file of its own, such as .env, so rename that and load it with env_file"
+        "If you have, the program may prefer its own file, such as .env. Rename that, and load it with env_file"
     ),
     r"(?i)(localhost|127\.0\.0\.1|::1)\W+(?!5432\b)\d{4,5}\b.*refused|ECONNREFUSED \S+:(?!5432\b)\d+": (
         "The lab reaches none of this machine's services. Start one that your program needs under sidecars"
