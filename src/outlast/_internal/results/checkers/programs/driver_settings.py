@@ -172,8 +172,8 @@ TIMEOUTS: Final[SettingsByStack] = {
     "pgx with database/sql": (DriverSetting(_DATABASE_URL, "connect_timeout=2"), _GO_DEADLINE),
     "lib/pq": (
         DriverSetting(
-            "neither a URL parameter nor a context's deadline ends this wait, so define this function "
-            "(for Linux and lib/pq 1.10.6 or later)",
+            "connect_timeout limits only new connections, and no URL parameter or context ends a query's wait, "
+            "so define this function (for Linux and lib/pq 1.10.6 or later)",
             _PQ_OPEN,
         ),
         DriverSetting("call it in place of sql.Open()", "db, err := openWithTimeouts(url)"),
