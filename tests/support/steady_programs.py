@@ -96,6 +96,12 @@ def mortal():
         keep_ordering(db)
 
 
+def quitter():
+    """It gives up after an error, but does not exit."""
+    mortal()
+    threading.Event().wait()
+
+
 def forgetful():
     """It reconnects, but prepares its statement only once."""
     db = psycopg.connect(autocommit=True)

@@ -147,13 +147,15 @@ async def test_the_drills_own_queries_see_what_the_wal_cannot(run, cluster):
     assert "web: " in output and "GET / " in output and cluster.credentials.password("appuser") not in output
 
 
+STEADY_PROGRAM = [sys.executable, "-c", (CHECKOUT / "tests/support/steady_programs.py").read_text()]
+
+
 def beside_a_writer(*programs, **command):
     """Return a drill in which a sound writer runs beside more programs, and all their sessions are ended."""
-    script = [sys.executable, "-c", (CHECKOUT / "tests/support/steady_programs.py").read_text()]
     workload = {
         "setup": "psql -c 'CREATE TABLE IF NOT EXISTS orders (id int)'",
-        "processes": {name: [*script, name] for name in programs},
-        "argv": [*script, "steady"],
+        "processes": {name: [*STEADY_PROGRAM, name] for name in programs},
+        "argv": [*STEADY_PROGRAM, "steady"],
         **command,
     }
     timeline = [{"at": 1, "fault": "backend_terminate", "on": "primary"}]
@@ -167,6 +169,19 @@ async def test_a_writer_does_not_hide_a_lost_listener_or_dead_processes_and_thre
     assert check.verdict == "fail", check.summary
     assert "LISTEN on orders" in check.summary and "1 process of mortal" in check.summary
     assert "some of the 8 connections of threads" in check.summary
+
+
+@pytest.mark.parametrize(
+    ("start", "name"),
+    [('setsid "$@" & wait', "supervisor"), ('setsid --fork "$@"; exec sleep 600', "python")],
+    ids=["child", "daemon"],
+)
+async def test_a_writer_does_not_hide_a_worker_that_has_its_own_session(run, start, name):
+    supervisor = ["sh", "-c", start, "sh", *STEADY_PROGRAM, "quitter"]
+    check = (await run(beside_a_writer(processes={"supervisor": supervisor}))).report().check("outage")
+    assert check.verdict == "fail", check.summary
+    assert check.cause.sentence.startswith(f"The process {name}")
+    assert "lost its connection, and never reconnected" in check.cause.sentence
 
 
 async def test_a_writer_does_not_hide_a_process_whose_queries_all_fail(run):

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import contextlib
 import json
-import os
 import threading
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
@@ -20,6 +19,7 @@ from outlast._internal.base.clock import deadline_ns, now_ns
 from outlast._internal.postgres.application.cpu_waits import ThreadWaits, read_schedstats
 from outlast._internal.postgres.application.drivers import drivers_of
 from outlast._internal.postgres.application.process_names import ProcessNames
+from outlast._internal.postgres.application.process_tree import ProcessTree, mark_descendants
 from outlast._internal.postgres.application.sockets import ClientSocket, tcp_connections
 from outlast._internal.results.history.heartbeat import Heartbeat
 
@@ -109,16 +109,19 @@ def sampling_processes(
 ) -> Iterator[None]:
     """Write a sample of the program's processes to ``path`` every ``INTERVAL_S``, during a ``with`` block.
 
+    The program must start inside the block.
+
     Args:
         labels: Returns the drill's name for each of the program's commands, by POSIX session ID.
     """
     stopped, sampler = threading.Event(), _ProcessSampler()
+    tree = ProcessTree(mark_descendants())
 
     def sample() -> None:
         with heartbeat.running(), path.open("w", buffering=1, encoding="utf-8") as file:
             heartbeat.beat(deadline_ns(INTERVAL_S))
             while not stopped.wait(INTERVAL_S):
-                print(json.dumps(sampler.sample(labels())), file=file)
+                print(json.dumps(sampler.sample(tree.labelled(labels()))), file=file)
                 heartbeat.beat(deadline_ns(INTERVAL_S))
 
     thread = threading.Thread(target=sample, daemon=True)
@@ -139,6 +142,7 @@ class _ProcessSampler:
         self._threads = ThreadWaits()
 
     def sample(self, labels: Mapping[int, str]) -> ProcessSample:
+        """Return a sample of the processes whose PIDs are the keys of ``labels``."""
         at_ns, processes, error = now_ns(), dict(_processes(labels)), ""
         try:
             current = [found for found in tcp_connections() if not found.peer.startswith(("127.", "::1"))]
@@ -205,11 +209,10 @@ class _ProcessSampler:
 
 def _processes(labels: Mapping[int, str]) -> Iterator[tuple[int, _ProgramProcess]]:
     """Yield each of the program's processes with its PID. Exited processes are skipped, as they have no executable."""
-    for entry in Path("/proc").iterdir():
+    for pid, label in labels.items():
         with contextlib.suppress(OSError):
-            if entry.name.isdecimal() and (session := os.getsid(int(entry.name))) in labels:
-                label, program = labels[session], (entry / "exe").readlink().name
-                yield int(entry.name), _ProgramProcess(label, f"{label} ({program})" if label else program)
+            program = Path(f"/proc/{pid}/exe").readlink().name
+            yield pid, _ProgramProcess(label, f"{label} ({program})" if label else program)
 
 
 def socket_inodes(pid: int) -> set[int]:

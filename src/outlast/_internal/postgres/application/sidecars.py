@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast._internal.postgres.application.process_samples import socket_inodes
+from outlast._internal.postgres.application.process_tree import ProcessTree
 from outlast._internal.postgres.application.settings import Sidecar
 from outlast._internal.postgres.clients.own_program import POLL_S, killing_afterwards
 
@@ -85,12 +86,10 @@ def running(
 
 
 def _listening(session: int) -> list[str]:
-    """Describe each socket on which a process of a POSIX session listens."""
+    """Describe each socket on which a process of a POSIX session, or one of its descendants, listens."""
     inodes: set[int] = set()
-    for entry in Path("/proc").iterdir():
-        with contextlib.suppress(OSError):
-            if entry.name.isdecimal() and os.getsid(int(entry.name)) == session:
-                inodes |= socket_inodes(int(entry.name))
+    for pid in ProcessTree().labelled({session: ""}):
+        inodes |= socket_inodes(pid)
     places = []
     for fields in (*_table("tcp"), *_table("tcp6")):
         if fields[3] == _TCP_LISTENS and int(fields[9]) in inodes:
