@@ -117,6 +117,7 @@ def test_inserts_do_not_stand_in_for_deletes_from_the_same_table():
 
 def test_the_connections_that_wait_are_counted():
     assert "7 of 8 connections waiting for n2" in outage(run(*[wait(5, 30)] * 7)).summary
+    assert "(10 connections waiting for n2" in outage(run(*[wait(5, 30)] * 10)).summary
 
 
 def test_a_wait_that_only_the_healing_ends_counts_from_the_fault():

@@ -64,10 +64,13 @@ def described_part(part: ProgramPart | ErrorSeries) -> str:
 
 
 def described_waits(record: ProgramRecord, waits: Sequence[SocketWait]) -> str:
-    """Return a phrase such as "2 of 5 connections waiting for db1", for use in a message."""
-    total = max(len(waits), record.steady_state.connections if record.steady_state else 0)
-    hosts = joined(sorted({wait.host for wait in waits}))
-    return f"{len(waits)} of {plural(total, 'connection')} waiting for {hosts}"
+    """Return a phrase such as "2 of 5 connections waiting for db1", for use in a message.
+
+    The total is that before the fault. A pool may have grown since, so the phrase never says that all are waiting.
+    """
+    total = record.steady_state.connections if record.steady_state else 0
+    count = f"{len(waits)} of {total} connections" if len(waits) < total else plural(len(waits), "connection")
+    return f"{count} waiting for {joined(sorted({wait.host for wait in waits}))}"
 
 
 def cause_in_program(
