@@ -147,13 +147,14 @@ async def test_the_drills_own_queries_see_what_the_wal_cannot(run, cluster):
     assert "web: " in output and "GET / " in output and cluster.credentials.password("appuser") not in output
 
 
+CREATE_ONCE = "psql -c 'CREATE TABLE IF NOT EXISTS orders (id int)'"
 STEADY_PROGRAM = [sys.executable, "-c", (CHECKOUT / "tests/support/steady_programs.py").read_text()]
 
 
 def beside_a_writer(*programs, **command):
     """Return a drill in which a sound writer runs beside more programs, and all their sessions are ended."""
     workload = {
-        "setup": "psql -c 'CREATE TABLE IF NOT EXISTS orders (id int)'",
+        "setup": CREATE_ONCE,
         "processes": {name: [*STEADY_PROGRAM, name] for name in programs},
         "argv": [*STEADY_PROGRAM, "steady"],
         **command,
@@ -171,17 +172,39 @@ async def test_a_writer_does_not_hide_a_lost_listener_or_dead_processes_and_thre
     assert "some of the 8 connections of threads" in check.summary
 
 
+def quitter_started_by(script):
+    return ["sh", "-c", script, "sh", *STEADY_PROGRAM, "quitter"]
+
+
 @pytest.mark.parametrize(
-    ("start", "name"),
-    [('setsid "$@" & wait', "supervisor"), ('setsid --fork "$@"; exec sleep 600', "python")],
-    ids=["child", "daemon"],
+    ("command", "name"),
+    [
+        ({"processes": {"jobs": quitter_started_by('setsid "$@" & wait')}}, "jobs"),
+        ({"processes": {"jobs": quitter_started_by('setsid --fork "$@"; exec sleep 600')}}, "jobs"),
+        ({"setup": [CREATE_ONCE, quitter_started_by('setsid -f "$@"')]}, "python"),
+        (
+            {
+                "sidecars": {
+                    "jobs": quitter_started_by(f'{CREATE_ONCE}; "$@" & {sys.executable} -m http.server 8001')
+                }
+            },
+            "jobs",
+        ),
+    ],
+    ids=["child", "daemon", "set-up", "sidecar"],
 )
-async def test_a_writer_does_not_hide_a_worker_that_has_its_own_session(run, start, name):
-    supervisor = ["sh", "-c", start, "sh", *STEADY_PROGRAM, "quitter"]
-    check = (await run(beside_a_writer(processes={"supervisor": supervisor}))).report().check("outage")
+async def test_a_writer_does_not_hide_a_worker_however_that_was_started(run, command, name):
+    check = (await run(beside_a_writer(**command))).report().check("outage")
     assert check.verdict == "fail", check.summary
     assert check.cause.sentence.startswith(f"The process {name}")
     assert "lost its connection, and never reconnected" in check.cause.sentence
+
+
+@pytest.mark.parametrize("script", ['nohup "$@" >/dev/null 2>&1 &', 'setsid "$@" &'])
+async def test_a_command_that_leaves_its_worker_in_the_background_is_refused(run, script):
+    result = await run(beside_a_writer(processes={"jobs": quitter_started_by(script)}))
+    assert result.verdict == "invalid"
+    assert "the process jobs exited, but left python" in result.report().check("experiment").summary
 
 
 async def test_a_writer_does_not_hide_a_process_whose_queries_all_fail(run):

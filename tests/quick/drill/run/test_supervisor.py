@@ -90,8 +90,9 @@ def test_a_crash_of_the_process_sampler_is_noticed(supervisor, config, tmp_path,
     crashed = threading.Event()
     monkeypatch.setattr(threading, "excepthook", lambda _crash: crashed.set())
     monkeypatch.setattr(process_samples, "INTERVAL_S", 0.01)
+    monkeypatch.setattr(process_samples, "marked_processes", crash)
     with process_samples.sampling_processes(
-        tmp_path / "samples", crash, Heartbeat(config.ops_folder, "sampler")
+        tmp_path / "samples", {}, Heartbeat(config.ops_folder, "sampler")
     ):
         until(crashed.is_set, "the crash")
         assert check_for(supervisor, 0) == "Outlast's sampler crashed"

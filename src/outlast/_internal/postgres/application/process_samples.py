@@ -10,7 +10,7 @@ import contextlib
 import json
 import threading
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, NamedTuple, TypedDict
@@ -19,8 +19,8 @@ from outlast._internal.base.clock import deadline_ns, now_ns
 from outlast._internal.postgres.application.cpu_waits import ThreadWaits, read_schedstats
 from outlast._internal.postgres.application.drivers import drivers_of
 from outlast._internal.postgres.application.process_names import ProcessNames
-from outlast._internal.postgres.application.process_tree import ProcessTree, mark_descendants
 from outlast._internal.postgres.application.sockets import ClientSocket, tcp_connections
+from outlast._internal.postgres.clients.process_marks import marked_processes
 from outlast._internal.results.history.heartbeat import Heartbeat
 
 INTERVAL_S: Final = 0.5
@@ -104,24 +104,19 @@ class _Tracked:
 
 
 @contextlib.contextmanager
-def sampling_processes(
-    path: Path, labels: Callable[[], Mapping[int, str]], heartbeat: Heartbeat
-) -> Iterator[None]:
+def sampling_processes(path: Path, labels: Mapping[int, str], heartbeat: Heartbeat) -> Iterator[None]:
     """Write a sample of the program's processes to ``path`` every ``INTERVAL_S``, during a ``with`` block.
 
-    The program must start inside the block.
-
     Args:
-        labels: Returns the drill's name for each of the program's commands, by POSIX session ID.
+        labels: The drill's name for each of the program's commands, by its mark.
     """
     stopped, sampler = threading.Event(), _ProcessSampler()
-    tree = ProcessTree(mark_descendants())
 
     def sample() -> None:
         with heartbeat.running(), path.open("w", buffering=1, encoding="utf-8") as file:
             heartbeat.beat(deadline_ns(INTERVAL_S))
             while not stopped.wait(INTERVAL_S):
-                print(json.dumps(sampler.sample(tree.labelled(labels()))), file=file)
+                print(json.dumps(sampler.sample(labels)), file=file)
                 heartbeat.beat(deadline_ns(INTERVAL_S))
 
     thread = threading.Thread(target=sample, daemon=True)
@@ -142,7 +137,6 @@ class _ProcessSampler:
         self._threads = ThreadWaits()
 
     def sample(self, labels: Mapping[int, str]) -> ProcessSample:
-        """Return a sample of the processes whose PIDs are the keys of ``labels``."""
         at_ns, processes, error = now_ns(), dict(_processes(labels)), ""
         try:
             current = [found for found in tcp_connections() if not found.peer.startswith(("127.", "::1"))]
@@ -208,11 +202,10 @@ class _ProcessSampler:
 
 
 def _processes(labels: Mapping[int, str]) -> Iterator[tuple[int, _ProgramProcess]]:
-    """Yield each of the program's processes with its PID. Exited processes are skipped, as they have no executable."""
-    for pid, label in labels.items():
-        with contextlib.suppress(OSError):
-            program = Path(f"/proc/{pid}/exe").readlink().name
-            yield pid, _ProgramProcess(label, f"{label} ({program})" if label else program)
+    """Yield each of the program's processes with its PID."""
+    for pid, (mark, program) in marked_processes(labels).items():
+        label = labels[mark]
+        yield pid, _ProgramProcess(label, f"{label} ({program})" if label else program)
 
 
 def socket_inodes(pid: int) -> set[int]:

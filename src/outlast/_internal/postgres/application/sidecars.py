@@ -12,9 +12,9 @@ from pathlib import Path
 from typing import Final
 
 from outlast._internal.postgres.application.process_samples import socket_inodes
-from outlast._internal.postgres.application.process_tree import ProcessTree
 from outlast._internal.postgres.application.settings import Sidecar
 from outlast._internal.postgres.clients.own_program import POLL_S, killing_afterwards
+from outlast._internal.postgres.clients.process_marks import marked_processes, marking
 
 LOG: Final = "log/sidecar-{}.log"
 """The path of a sidecar's log in the host's directory, given the sidecar's number."""
@@ -30,8 +30,8 @@ class SidecarError(Exception):
 class RunningSidecar:
     """A sidecar's process."""
 
-    def __init__(self, name: str, sidecar: Sidecar, process: subprocess.Popen[bytes]) -> None:
-        self.name, self._port, self._process = name, sidecar.port, process
+    def __init__(self, name: str, sidecar: Sidecar, process: subprocess.Popen[bytes], mark: int) -> None:
+        self.name, self._port, self._process, self._mark = name, sidecar.port, process, mark
 
     def check_running(self) -> None:
         """Raise SidecarError if the sidecar has exited."""
@@ -46,7 +46,7 @@ class RunningSidecar:
         deadline_s = time.monotonic() + timeout_s
         while True:
             self.check_running()
-            places = _listening(self._process.pid)
+            places = _listening(self._mark)
             if wanted in places or (places and not wanted):
                 return wanted or places[0]
             if time.monotonic() > deadline_s:
@@ -60,10 +60,10 @@ class RunningSidecar:
 
 @contextlib.contextmanager
 def running(
-    number: int, name: str, sidecar: Sidecar, folder: str, env: Mapping[str, str]
+    number: int, name: str, sidecar: Sidecar, folder: str, env: Mapping[str, str], mark: int
 ) -> Iterator[RunningSidecar]:
     """Run a sidecar during a ``with`` block. Raises SidecarError."""
-    with Path(LOG.format(number)).open("wb") as log:
+    with Path(LOG.format(number)).open("wb") as log, marking(mark):
         try:
             process = subprocess.Popen(
                 sidecar.argv,
@@ -78,17 +78,17 @@ def running(
             raise SidecarError(f"the sidecar {name} cannot run: {error.strerror}") from None
     with killing_afterwards(process.pid):
         try:
-            yield RunningSidecar(name, sidecar, process)
+            yield RunningSidecar(name, sidecar, process, mark)
         finally:
             with contextlib.suppress(ProcessLookupError, subprocess.TimeoutExpired):
                 os.killpg(process.pid, signal.SIGTERM)
                 process.wait(STOP_TIMEOUT_S)
 
 
-def _listening(session: int) -> list[str]:
-    """Describe each socket on which a process of a POSIX session, or one of its descendants, listens."""
+def _listening(mark: int) -> list[str]:
+    """Describe each socket on which a process with this mark listens."""
     inodes: set[int] = set()
-    for pid in ProcessTree().labelled({session: ""}):
+    for pid in marked_processes({mark}):
         inodes |= socket_inodes(pid)
     places = []
     for fields in (*_table("tcp"), *_table("tcp6")):

@@ -21,10 +21,12 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any, Final, TypedDict
 
 from outlast._internal.base.files import write_atomic
+from outlast._internal.base.wording import joined
 from outlast._internal.drill.workloads import WORKLOADS
 from outlast._internal.drill.workloads.config import WorkerConfig
 from outlast._internal.lab.hosts import outside_sockets
@@ -40,6 +42,7 @@ from outlast._internal.postgres.application.settings import Sidecar
 from outlast._internal.postgres.application.worker_reports import REPORTS_SUFFIX, WorkerReport
 from outlast._internal.postgres.clients.connection_probe import probing_connections
 from outlast._internal.postgres.clients.own_program import CLIENTS, POLL_S, ProgramWorker
+from outlast._internal.postgres.clients.process_marks import mark_of, marking
 from outlast._internal.results.history.heartbeat import Heartbeat, handle_signals
 from outlast._internal.results.history.programs import LOAD_SCRIPT
 from outlast._internal.results.history.rehearsal import StageName
@@ -151,18 +154,29 @@ def _set_up(commands: list[list[str]], folder: str, env: dict[str, str]) -> int:
     return 0
 
 
+def _worker_name(config: WorkerConfig, index: int) -> str:
+    return f"{config.name}-{index}" if index else config.name
+
+
+def _preparation_mark(config: WorkerConfig, sidecar: str = "") -> int:
+    """Return the mark of a sidecar's processes, or of the set-up's."""
+    return mark_of(config.ops_folder, config.name, sidecar)
+
+
 def _prepare(config: WorkerConfig, file: Path, application: Application, env: dict[str, str]) -> int:
     """Start the sidecars and run the set-up. Then keep the sidecars running until SIGTERM."""
     reports, started = file.with_suffix(REPORTS_SUFFIX), []
     with contextlib.ExitStack() as running:
         try:
             for number, (name, fields) in enumerate(application["sidecars"].items()):
-                sidecar = sidecars.running(number, name, Sidecar(*fields), config.folder, env)
+                mark = _preparation_mark(config, name)
+                sidecar = sidecars.running(number, name, Sidecar(*fields), config.folder, env, mark)
                 started.append(running.enter_context(sidecar))
                 place = started[-1].wait_until_ready(application["start_timeout_s"])
                 WorkerReport(StageName.SIDECARS, f"{name} listens on {place}").append_to(reports)
-            if code := _set_up(application["setup"], config.folder, env):
-                return code
+            with marking(_preparation_mark(config)):
+                if code := _set_up(application["setup"], config.folder, env):
+                    return code
             if started:
                 signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
                 write_atomic(file.with_suffix(PREPARED_SUFFIX), str(os.getpid()))
@@ -194,7 +208,9 @@ def _sending_requests(
 
     index = 1 + len(application["processes"])
     client = HttpClient(
-        replace(config, name=f"{config.name}-{index}", first_process=config.first_process + index * CLIENTS),
+        replace(
+            config, name=_worker_name(config, index), first_process=config.first_process + index * CLIENTS
+        ),
         [Request(*fields) for fields in application["http"]],
         application["http_rate_per_s"],
         application["http_timeout_s"],
@@ -225,6 +241,15 @@ def _suspend(worker: ProgramWorker, is_paused: Callable[[], bool]) -> None:
             os.killpg(group, signal.SIGCONT)
 
 
+def _refuse_background(file: Path, label: str, executables: set[str]) -> None:
+    """Report a command that has only started its work. Outlast could neither restart that work nor stop it."""
+    text = (
+        f"{f'the process {label}' if label else 'the main command'} exited, but left {joined(sorted(executables))} "
+        "running. Keep it in the foreground, as with supervisord -n or pm2-runtime, or end a script with wait"
+    )
+    WorkerReport(StageName.PROGRAM, text, has_failed=True).append_to(file.with_suffix(REPORTS_SUFFIX))
+
+
 def _run(config: WorkerConfig, file: Path, application: Application, env: dict[str, str]) -> None:
     """Run all processes until SIGTERM. The main one starts last and stops first, because it may use the others."""
     stopped = threading.Event()
@@ -232,7 +257,7 @@ def _run(config: WorkerConfig, file: Path, application: Application, env: dict[s
     workers: list[ProgramWorker] = []
     secrets = http_settings.secrets([Request(*fields) for fields in application["login"]], env)
     for index, (label, argv) in enumerate([("", list(config.argv)), *application["processes"].items()]):
-        name = f"{config.name}-{index}" if index else config.name
+        name = _worker_name(config, index)
         first = config.first_process + index * CLIENTS
         worker = WORKLOADS[config.workload].worker(
             replace(
@@ -242,18 +267,12 @@ def _run(config: WorkerConfig, file: Path, application: Application, env: dict[s
         assert isinstance(worker, ProgramWorker)
         worker.env, worker.label, worker.secrets = env, label, secrets
         worker.restarts |= application["restart"]
+        if application["processes"] or worker.restarts:  # otherwise its exit ends the program
+            worker.on_background = partial(_refuse_background, file, label)
         workers.append(worker)
 
-    def labels() -> dict[int, str]:
-        return {session: worker.label for worker in workers for session in worker.sessions[-2:]}
-
-    samples, drain = file.with_suffix(SAMPLES_SUFFIX), file.with_suffix(DRAIN_SUFFIX)
-    pause = pause_file(file, LOAD_SCRIPT)
-    heartbeat = Heartbeat(config.ops_folder, "sampler of the program's processes")
-    sampling = (
-        sampling_processes(samples, labels, heartbeat) if application["runtime"] else contextlib.nullcontext()
-    )
-    with probing_connections(config), sampling, ThreadPoolExecutor(len(workers)) as threads:
+    drain, pause = file.with_suffix(DRAIN_SUFFIX), pause_file(file, LOAD_SCRIPT)
+    with probing_connections(config), ThreadPoolExecutor(len(workers)) as threads:
         running = [threads.submit(worker.run) for worker in workers[1:]]
         if port := application["wait_for_port"]:
             print(f"outlast: waiting for port {port}", flush=True)
@@ -280,6 +299,19 @@ def _run(config: WorkerConfig, file: Path, application: Application, env: dict[s
             each.result()
 
 
+def _sampling(
+    config: WorkerConfig, file: Path, application: Application
+) -> contextlib.AbstractContextManager[None]:
+    """Return a context that samples the processes in a lab. A sidecar, or a daemon of the set-up, counts too."""
+    if not application["runtime"]:
+        return contextlib.nullcontext()
+    labels = {_preparation_mark(config, name): name for name in ("", *application["sidecars"])}
+    for index, label in enumerate(["", *application["processes"]]):
+        labels[mark_of(config.ops_folder, _worker_name(config, index))] = label
+    heartbeat = Heartbeat(config.ops_folder, "sampler of the program's processes")
+    return sampling_processes(file.with_suffix(SAMPLES_SUFFIX), labels, heartbeat)
+
+
 def _mount(config: WorkerConfig, file: Path, application: Application) -> None:
     prepared = file.with_suffix(PREPARED_SUFFIX)
     if application["private_directory"] and prepared.exists():
@@ -302,11 +334,14 @@ def main(arguments: list[str]) -> int:
         _drop_unwritable(application["env"], application["stated_variables"])
     if application["silent_addresses"]:
         _keep_silent(application["silent_addresses"])
-    outside_sockets.block(file.parent)
     env = {**os.environ, **application["env"], "PWD": config.folder}
     if "--setup" in arguments:
+        outside_sockets.block(file.parent)
         return _prepare(config, file, application, env)
-    _run(config, file, application, env)
+    # The sampler's thread starts first. Under Landlock, it could not inspect the sidecars and the set-up's daemons.
+    with _sampling(config, file, application):
+        outside_sockets.block(file.parent)
+        _run(config, file, application, env)
     return 0
 
 

@@ -18,6 +18,7 @@ import signal
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 from typing import Final
@@ -35,12 +36,14 @@ from outlast._internal.drill.workloads.config import WorkerConfig
 from outlast._internal.lab.hosts import outside_sockets
 from outlast._internal.postgres.clients.connection_probe import probing_connections
 from outlast._internal.postgres.clients.line_protocol import OPEN_MAX, LineRecorder
+from outlast._internal.postgres.clients.process_marks import mark_of, marked_processes, marking
 from outlast._internal.results.history.heartbeat import Heartbeat, handle_signals
 from outlast._internal.results.history.op import NONE, Outcome
 from outlast._internal.results.history.recorder import Recorder
 
 STARTED: Final = "command-started"
 ENDED: Final = "command-ended"
+_HELPERS_END_S: Final = 2.0
 AGAIN_S: Final = 0.2
 POLL_S: Final = 0.1
 LINE_MAX: Final = 65536
@@ -124,6 +127,9 @@ class ProgramWorker:
         """The name of this program if it runs alongside the main program. It is empty for the main program."""
         self.sessions: list[int] = []
         """The Unix session ID of each process that was started for the program, oldest first."""
+        self._mark = mark_of(config.ops_folder, config.name)
+        self.on_background: Callable[[set[str]], None] | None = None
+        """Called with the executables that the program leaves running if it exits by itself with code 0."""
         self._count = 0
         self._since_ns = now_ns()
 
@@ -171,15 +177,16 @@ class ProgramWorker:
     def _once(self) -> tuple[int, str]:
         """Run the program once, and return its exit code and its last error or line of output."""
         try:
-            process = subprocess.Popen(
-                list(self._config.argv),
-                env=self.env,
-                cwd=self._config.folder or None,
-                stdin=subprocess.DEVNULL,
-                stdout=subprocess.PIPE,
-                stderr=subprocess.STDOUT,
-                start_new_session=True,
-            )
+            with marking(self._mark):
+                process = subprocess.Popen(
+                    list(self._config.argv),
+                    env=self.env,
+                    cwd=self._config.folder or None,
+                    stdin=subprocess.DEVNULL,
+                    stdout=subprocess.PIPE,
+                    stderr=subprocess.STDOUT,
+                    start_new_session=True,
+                )
         except OSError as error:
             return 127, self._heard(f"cannot run {error.filename or self._config.argv[0]}: {error.strerror}")
         self.sessions.append(process.pid)
@@ -210,11 +217,23 @@ class ProgramWorker:
                     break
                 if process.poll() is not None and asked_ns and now_ns() - asked_ns > 2e9:
                     break  # A child of the program is keeping the pipe open.
+            if self.on_background and process.returncode == 0 and (left := self._left_running()):
+                self.on_background(left)
         process.stdout.close()
         # Report the error line if the last line is only a trailer. Node, Java and psycopg follow an error with
         # indented details or a version line.
         last = raised if raised and (last[0].isspace() or last.startswith("Node.js v")) else last.strip()
         return process.wait(), self._redacted(last)
+
+    def _left_running(self) -> set[str]:
+        """Return the executables that outlive the program. A helper that ends with its parent gets time to do so."""
+        deadline = deadline_ns(_HELPERS_END_S)
+        while not self._stopped and (processes := marked_processes({self._mark})):
+            if now_ns() > deadline:
+                return {executable for _, executable in processes.values()}
+            self._heartbeat.beat(deadline_ns(POLL_S))
+            time.sleep(POLL_S)
+        return set()
 
     def _redacted(self, line: str) -> str:
         return redacted_log(line, self.secrets)

@@ -40,7 +40,7 @@ GENERAL: Final = {
     ),
     EXITED: (
         "Catch connection errors and reconnect. If a supervisor restarts the program in production, "
-        "set workload.command.restart to true."
+        "set workload.command.restart to true. That restarts each command that you name, but not its children."
     ),
     "program-lost-listen": (
         "LISTEN ends with its session. When the connection closes, reconnect and run LISTEN again. A dead host "
