@@ -207,6 +207,12 @@ async def test_a_command_that_leaves_its_worker_in_the_background_is_refused(run
     assert "the process jobs exited, but left python" in result.report().check("experiment").summary
 
 
+async def test_a_main_command_that_only_starts_a_daemon_is_refused(run):
+    result = await run(beside_a_writer(argv=quitter_started_by('setsid "$@" & sleep 1')))
+    assert result.verdict == "invalid"
+    assert "the main command exited, but left python" in result.report().check("experiment").summary
+
+
 async def test_a_writer_does_not_hide_a_process_whose_queries_all_fail(run):
     check = (await run(beside_a_writer("forgetful"))).report().check("outage")
     assert (check.verdict, check.cause.rule) == ("fail", "program-repeats-error")

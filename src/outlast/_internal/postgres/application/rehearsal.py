@@ -16,6 +16,7 @@ from outlast._internal.postgres.application import sidecars, start_errors
 from outlast._internal.postgres.application.growing_files import GrowingFiles
 from outlast._internal.postgres.application.server_errors import last_error
 from outlast._internal.postgres.application.worker_reports import REPORTS_SUFFIX, UrlSurvey, WorkerReport
+from outlast._internal.results.history.op import NEVER
 from outlast._internal.results.history.programs import OUTPUT_FILE
 from outlast._internal.results.history.rehearsal import RehearsalStage, StageName, append_stage
 
@@ -65,11 +66,13 @@ class ProgramRehearsal:
         """Record what the program's start is waiting for."""
         append_stage(self._folder, RehearsalStage(StageName.PROGRAM, redacted_log(text, self._secrets)))
 
-    def follow_worker(self) -> None:
+    def follow_worker(self, fault_ns: int = NEVER) -> None:
         """Take in what the worker has reported. Raises ProgramNotStartedError if that is a failure."""
         for document in self._files.new_records(self._reports):
             report = WorkerReport.from_document(document)
             self._secrets += report.secrets
+            if report.finished_ns > fault_ns:
+                continue
             if report.has_failed:
                 raise self.failure(report.stage, report.text)
             if report.survey:

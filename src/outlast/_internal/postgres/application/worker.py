@@ -241,13 +241,18 @@ def _suspend(worker: ProgramWorker, is_paused: Callable[[], bool]) -> None:
             os.killpg(group, signal.SIGCONT)
 
 
-def _refuse_background(file: Path, label: str, executables: set[str]) -> None:
+def _refuse_background(file: Path, worker: ProgramWorker, executables: set[str], exited_ns: int) -> None:
     """Report a command that has only started its work. Outlast could neither restart that work nor stop it."""
+    command = f"the process {worker.label}" if worker.label else "the main command"
     text = (
-        f"{f'the process {label}' if label else 'the main command'} exited, but left {joined(sorted(executables))} "
-        "running. Keep it in the foreground, as with supervisord -n or pm2-runtime, or end a script with wait"
+        f"{command} exited, but left {joined(sorted(executables))} running. "
+        "Keep it in the foreground, as with supervisord -n or pm2-runtime, or end a script with wait"
     )
-    WorkerReport(StageName.PROGRAM, text, has_failed=True).append_to(file.with_suffix(REPORTS_SUFFIX))
+    may_finish = not (worker.label or worker.restarts)
+    report = WorkerReport(
+        StageName.PROGRAM, text, has_failed=True, finished_ns=exited_ns if may_finish else 0
+    )
+    report.append_to(file.with_suffix(REPORTS_SUFFIX))
 
 
 def _run(config: WorkerConfig, file: Path, application: Application, env: dict[str, str]) -> None:
@@ -267,8 +272,7 @@ def _run(config: WorkerConfig, file: Path, application: Application, env: dict[s
         assert isinstance(worker, ProgramWorker)
         worker.env, worker.label, worker.secrets = env, label, secrets
         worker.restarts |= application["restart"]
-        if application["processes"] or worker.restarts:  # otherwise its exit ends the program
-            worker.on_background = partial(_refuse_background, file, label)
+        worker.on_background = partial(_refuse_background, file, worker)
         workers.append(worker)
 
     drain, pause = file.with_suffix(DRAIN_SUFFIX), pause_file(file, LOAD_SCRIPT)

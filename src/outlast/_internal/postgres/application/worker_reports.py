@@ -38,6 +38,8 @@ class WorkerReport(Documented):
 
     Attributes:
         secrets: The cookies and captured values of a login, which the program may print.
+        finished_ns: When the main command exited. After a fault, it may have done all its work and left only a helper,
+            such as a build server, so the report is then ignored.
     """
 
     stage: StageName
@@ -45,6 +47,7 @@ class WorkerReport(Documented):
     has_failed: bool = False
     secrets: tuple[str, ...] = ()
     survey: UrlSurvey | None = None
+    finished_ns: int = 0
 
     def append_to(self, path: Path) -> None:
         write_private(path, f"{json.dumps(self.to_document())}\n", append=True)

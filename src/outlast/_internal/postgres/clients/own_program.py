@@ -30,6 +30,7 @@ from psycopg.conninfo import conninfo_to_dict
 from outlast._internal.base.clock import deadline_ns, now_ns
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.secrets import redacted_log, secrets_of_program
+from outlast._internal.base.units import NS_PER_S
 from outlast._internal.drill.workloads import WORKLOADS
 from outlast._internal.drill.workloads.base import OwnProgram
 from outlast._internal.drill.workloads.config import WorkerConfig
@@ -43,7 +44,7 @@ from outlast._internal.results.history.recorder import Recorder
 
 STARTED: Final = "command-started"
 ENDED: Final = "command-ended"
-_HELPERS_END_S: Final = 2.0
+_HELPERS_END_NS: Final = 2 * NS_PER_S
 AGAIN_S: Final = 0.2
 POLL_S: Final = 0.1
 LINE_MAX: Final = 65536
@@ -128,8 +129,8 @@ class ProgramWorker:
         self.sessions: list[int] = []
         """The Unix session ID of each process that was started for the program, oldest first."""
         self._mark = mark_of(config.ops_folder, config.name)
-        self.on_background: Callable[[set[str]], None] | None = None
-        """Called with the executables that the program leaves running if it exits by itself with code 0."""
+        self.on_background: Callable[[set[str], int], None] | None = None
+        """Called if the program exits by itself with code 0, with the executables that outlive it and its exit time."""
         self._count = 0
         self._since_ns = now_ns()
 
@@ -215,21 +216,21 @@ class ProgramWorker:
                 asked_ns = self._ask_to_end(process, asked_ns)
                 if process.poll() is not None and not is_open:
                     break
-                if process.poll() is not None and asked_ns and now_ns() - asked_ns > 2e9:
+                if process.poll() is not None and asked_ns and now_ns() - asked_ns > _HELPERS_END_NS:
                     break  # A child of the program is keeping the pipe open.
-            if self.on_background and process.returncode == 0 and (left := self._left_running()):
-                self.on_background(left)
+            exited_ns = asked_ns or now_ns()
+            if self.on_background and process.returncode == 0 and (left := self._left_running(exited_ns)):
+                self.on_background(left, exited_ns)
         process.stdout.close()
         # Report the error line if the last line is only a trailer. Node, Java and psycopg follow an error with
         # indented details or a version line.
         last = raised if raised and (last[0].isspace() or last.startswith("Node.js v")) else last.strip()
         return process.wait(), self._redacted(last)
 
-    def _left_running(self) -> set[str]:
+    def _left_running(self, exited_ns: int) -> set[str]:
         """Return the executables that outlive the program. A helper that ends with its parent gets time to do so."""
-        deadline = deadline_ns(_HELPERS_END_S)
         while not self._stopped and (processes := marked_processes({self._mark})):
-            if now_ns() > deadline:
+            if now_ns() > exited_ns + _HELPERS_END_NS:
                 return {executable for _, executable in processes.values()}
             self._heartbeat.beat(deadline_ns(POLL_S))
             time.sleep(POLL_S)
