@@ -246,7 +246,7 @@ def _refuse_background(file: Path, worker: ProgramWorker, executables: set[str],
     command = f"the process {worker.label}" if worker.label else "the main command"
     text = (
         f"{command} exited, but left {joined(sorted(executables))} running. "
-        "Keep it in the foreground, as with supervisord -n or pm2-runtime, or end a script with wait"
+        "Keep it in the foreground, as with supervisord -n or pm2-runtime. After a shell's &, add wait"
     )
     may_finish = not (worker.label or worker.restarts)
     report = WorkerReport(
