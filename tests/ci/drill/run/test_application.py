@@ -181,6 +181,7 @@ def quitter_started_by(script):
     [
         ({"processes": {"jobs": quitter_started_by('setsid "$@" & wait')}}, "jobs"),
         ({"processes": {"jobs": quitter_started_by('setsid --fork "$@"; exec sleep 600')}}, "jobs"),
+        ({"processes": {"jobs": quitter_started_by('exec prlimit --locks=100 "$@"')}}, "jobs"),
         ({"setup": [CREATE_ONCE, quitter_started_by('setsid -f "$@"')]}, "python"),
         (
             {
@@ -191,7 +192,7 @@ def quitter_started_by(script):
             "jobs",
         ),
     ],
-    ids=["child", "daemon", "set-up", "sidecar"],
+    ids=["child", "daemon", "own-limits", "set-up", "sidecar"],
 )
 async def test_a_writer_does_not_hide_a_worker_however_that_was_started(run, command, name):
     check = (await run(beside_a_writer(**command))).report().check("outage")

@@ -67,7 +67,11 @@ class ProgramRehearsal:
         append_stage(self._folder, RehearsalStage(StageName.PROGRAM, redacted_log(text, self._secrets)))
 
     def follow_worker(self, fault_ns: int = NEVER) -> None:
-        """Take in what the worker has reported. Raises ProgramNotStartedError if that is a failure."""
+        """Take in what the worker has reported. Raises ProgramNotStartedError if that is a failure.
+
+        Args:
+            fault_ns: When the first fault began. A main command that finishes after that may leave helpers running.
+        """
         for document in self._files.new_records(self._reports):
             report = WorkerReport.from_document(document)
             self._secrets += report.secrets

@@ -293,7 +293,7 @@ class ProgramSession:
     async def compare(self, fault_ns: int, due_ns: int, *, has_resumed: bool) -> None:
         if self._control:
             await self._control.observe(fault_ns, due_ns, has_resumed=has_resumed)
-        self._rehearsal.follow_worker(fault_ns)  # a sidecar that has exited is no fault of the program
+        self._rehearsal.follow_worker(fault_ns)  # if a sidecar has exited, the program is not to blame
 
     async def drain(self) -> None:
         """If there are SQL checks, stop the load and let the program's workers catch up.

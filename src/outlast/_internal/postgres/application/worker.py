@@ -233,7 +233,7 @@ def _sending_requests(
 
 def _suspend(worker: ProgramWorker, is_paused: Callable[[], bool]) -> None:
     """Keep a load script's processes stopped for as long as the pause lasts."""
-    for group in worker.sessions[-1:]:
+    if group := worker.session:
         with contextlib.suppress(ProcessLookupError):
             os.killpg(group, signal.SIGSTOP)
             while is_paused():

@@ -37,7 +37,7 @@ from outlast._internal.drill.workloads.config import WorkerConfig
 from outlast._internal.lab.hosts import outside_sockets
 from outlast._internal.postgres.clients.connection_probe import probing_connections
 from outlast._internal.postgres.clients.line_protocol import OPEN_MAX, LineRecorder
-from outlast._internal.postgres.clients.process_marks import mark_of, marked_processes, marking
+from outlast._internal.postgres.clients.process_marks import mark_of, mark_session, marked_processes, marking
 from outlast._internal.results.history.heartbeat import Heartbeat, handle_signals
 from outlast._internal.results.history.op import NONE, Outcome
 from outlast._internal.results.history.recorder import Recorder
@@ -126,8 +126,8 @@ class ProgramWorker:
         self.restarts = workload.restarts
         self.label = ""
         """The name of this program if it runs alongside the main program. It is empty for the main program."""
-        self.sessions: list[int] = []
-        """The Unix session ID of each process that was started for the program, oldest first."""
+        self.session: int | None = None
+        """The POSIX session ID of the program's latest start, which is also the ID of its process group."""
         self._mark = mark_of(config.ops_folder, config.name)
         self.on_background: Callable[[set[str], int], None] | None = None
         """Called if the program exits by itself with code 0, with the executables that outlive it and its exit time."""
@@ -190,7 +190,8 @@ class ProgramWorker:
                 )
         except OSError as error:
             return 127, self._heard(f"cannot run {error.filename or self._config.argv[0]}: {error.strerror}")
-        self.sessions.append(process.pid)
+        self.session = process.pid
+        mark_session(self._mark, process.pid)
         # The ``drivers`` workload counts as running only once every program has committed a write. A recorded start
         # is a successful operation and would be mistaken for such a write, so that workload records no starts.
         if not self._in_kit:

@@ -8,6 +8,7 @@ does not enforce.
 from __future__ import annotations
 
 import contextlib
+import os
 import resource
 import threading
 import zlib
@@ -18,6 +19,8 @@ from typing import Final
 _RLIMIT_LOCKS: Final = 10
 _MARKING: Final = threading.Lock()
 """Held while this process has a command's mark, because all threads share their limits."""
+_sessions: dict[int, int] = {}
+"""The POSIX session of each command's latest start, by its mark."""
 
 
 def mark_of(*names: str) -> int:
@@ -39,13 +42,22 @@ def marking(mark: int) -> Iterator[None]:
             resource.setrlimit(_RLIMIT_LOCKS, (soft, hard))
 
 
+def mark_session(mark: int, session: int) -> None:
+    """Count a command's whole session as marked, in case the command changes its limits, as with ``ulimit -x``."""
+    with _MARKING:
+        _sessions[mark] = session
+
+
 def marked_processes(marks: Collection[int]) -> dict[int, tuple[int, str]]:
     """Return the mark and the executable's name of each running process that has one of the marks, by PID."""
     processes = {}
     with _MARKING:
+        marks_by_session = {session: mark for mark, session in _sessions.items()}
         for entry in Path("/proc").glob("[0-9]*"):
             with contextlib.suppress(OSError):  # the process has exited, or belongs to another user
-                mark, _ = resource.prlimit(int(entry.name), _RLIMIT_LOCKS)
+                pid = int(entry.name)
+                limit, _ = resource.prlimit(pid, _RLIMIT_LOCKS)
+                mark = marks_by_session.get(os.getsid(pid), limit)
                 if mark in marks:
-                    processes[int(entry.name)] = mark, (entry / "exe").readlink().name
+                    processes[pid] = mark, (entry / "exe").readlink().name
     return processes
