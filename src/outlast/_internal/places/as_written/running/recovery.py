@@ -9,16 +9,19 @@ from shlex import quote
 from typing import Final, cast
 
 from outlast._internal.base.clock import now_ns, seconds_between
-from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.errors import ClusterError, UnavailableError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.drill.workloads import WORKLOADS
 from outlast._internal.lab.interfaces.recovery import ChosenTime, UsedMethod
+from outlast._internal.places.as_written.production.backup_jobs import PGBACKREST
 from outlast._internal.places.as_written.production.backups import BackupPlan
 from outlast._internal.places.as_written.production.replica_methods import pgbackrest_methods
 from outlast._internal.places.as_written.reading.reader import stack_of
 from outlast._internal.places.as_written.running.absence import StandbyAbsence
 from outlast._internal.places.as_written.running.backup_tools import BackupTool
+from outlast._internal.places.as_written.running.basebackup_tool import BaseBackupTool
 from outlast._internal.places.as_written.running.cluster import StackCluster
+from outlast._internal.places.as_written.running.pgbackrest_tool import PgBackRestTool
 from outlast._internal.places.as_written.running.rebuilds import NodeRebuild, erase_script
 from outlast._internal.places.as_written.running.restored_server import read_restored_server
 from outlast._internal.places.as_written.running.scripts import COPY_S, run_script
@@ -57,14 +60,21 @@ class LabRecovery:
         return self._rebuilds[node].method()
 
     async def back_up(self, primary: str, kind: str = "full") -> UsedMethod:
-        tool = BackupTool.of(self._cluster, self._stack, self._plan)
+        tool = self._tool()
         await WalPassage(self._cluster, primary).archive()
         await self._checkpoint(primary)
         return await tool.back_up(primary, kind)
 
     async def later_backup_risk(self, primary: str) -> str:
         await self._checkpoint(primary)
-        return await BackupTool.of(self._cluster, self._stack, self._plan).later_risk(primary)
+        return await self._tool().later_risk(primary)
+
+    def _tool(self) -> BackupTool:
+        """Return the plan's tool. Raises UnavailableError if it has none."""
+        if not self._plan.tool:
+            raise UnavailableError(self._plan.obstacle)
+        tool = PgBackRestTool if self._plan.tool == PGBACKREST else BaseBackupTool
+        return tool(self._cluster, self._stack, self._plan)
 
     async def _checkpoint(self, node: str) -> None:
         """Run a checkpoint. One that a copy asks for may be spread over minutes, unless it has little to write."""
@@ -104,7 +114,7 @@ class LabRecovery:
                 await run_script(
                     cluster.lab, host, f'mkdir -p {quote(data)}\n{erase_script(data)}chmod 700 "$data"'
                 )
-                tool = BackupTool.of(cluster, self._stack, self._plan)
+                tool = self._tool()
                 backup, settings = await tool.unpack(host, like, target.instant if target else "")
                 read = await read_restored_server(
                     cluster, host, data, settings, queries, replace(read, backup=backup)
