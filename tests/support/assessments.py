@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
+from duty_cells import duty_cell
+
 from outlast._internal.results.history.assessment import (
     AssessedFinding,
     Assessment,
@@ -175,8 +177,8 @@ def stuck_pooler_assessment(**changes: Any) -> Assessment:
         findings=(finding,),
         tested=(step, SWITCHOVER),
         coverage=(
-            HostDuty("pg-node-2", "takes over", "proved", step=step.name),
-            HostDuty("pg-node-2", "pgbouncer serves", "failed", reason, step=step.name),
+            duty_cell("pg-node-2", "takes over", "proved", step=step.name),
+            duty_cell("pg-node-2", "pgbouncer serves", "failed", reason, step=step.name),
         ),
         recommendation=SYNC,
         patch_file=f"{STORE}/fix.patch",
@@ -212,10 +214,10 @@ def nine_hosts(suffix: str = "") -> tuple[HostDuty, ...]:
     for role, own in duties.items():
         for host in (f"{role}{number}" for number in (1, 2, 3)):
             for duty in own:
-                proved = HostDuty(host + suffix, duty, "proved", "a new write arrived")
+                proved = duty_cell(host + suffix, duty, "proved", "a new write arrived")
                 cells.append(replace(proved, **special.get((host, duty), {})))
     return (
         *cells,
-        HostDuty(WHOLE_CLUSTER, "port db-vip:5001 works", "proved", downtime_s=4.2),
-        HostDuty(WHOLE_CLUSTER, "login alice works", reason="the lab has no LDAP server", is_testable=False),
+        duty_cell(WHOLE_CLUSTER, "port db-vip:5001 works", "proved", downtime_s=4.2),
+        duty_cell(WHOLE_CLUSTER, "login alice works", reason="the lab has no LDAP server", is_testable=False),
     )

@@ -10,7 +10,7 @@ from dataclasses import replace
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, patch
 
-from histories import Story
+from histories import Story, steady
 
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.config.tour import TourStep, WriteCarrier
@@ -74,6 +74,7 @@ class TouredCluster:
             duties=self.feature_duties,
             last_duties=AsyncMock(return_value=[]),
             note_blocked_writes=set,
+            note_advanced_slots=lambda _position: None,
         )
         self.pressure = 0.0
         self.lags = ()
@@ -107,6 +108,8 @@ class TouredCluster:
     async def view(self):
         nodes = tuple(map(self._view_of, self._wal))
         missing = next((f"{node.name} is down" for node in nodes if not node.healthy), self.missing)
+        if "etcd1" not in self.hidden:
+            nodes += (replace(self._view_of("etcd1"), role=Role.DCS, sync=""),)
         return ClusterView(not missing, None if "primary" in self.hidden else self.leader, nodes, missing)
 
     def _view_of(self, node):
@@ -249,6 +252,10 @@ class TouredCluster:
     def recent_history(self):
         return Story([]).history()
 
+    def history(self):
+        """The clients' forty writes, which a restore is compared with."""
+        return Story(steady(0, 4)).history()
+
     async def note_stuck_hop(self):
         return self.hop
 
@@ -322,6 +329,8 @@ class _FakeInjections(TourNemesis):
         return opened
 
     async def _attempt(self, opened, *, may_wait):
+        if opened not in self._open:
+            return True
         self._open.remove(opened)
         self._update(opened, healed_ns=now_ns())
         self._cluster.undo(opened.injection)
@@ -332,11 +341,12 @@ class StepResult:
     """What a step stored. The dictionaries map "host duty" to the duty, or to its reason."""
 
     def __init__(self, cluster, nemesis, progress):
-        self.finding = nemesis.finding(None)
+        self.finding = nemesis.finding(cluster.history())
         self.verdict = self.finding.verdict
-        stored = [HostDuty(**duty) for duty in self.finding.evidence[0].details[DUTIES]]
+        stored = [HostDuty.from_document(duty) for duty in self.finding.evidence[0].details[DUTIES]]
         assert {duty.step for duty in stored} <= {"tour-step"}
         self.duties = {f"{duty.host} {duty.duty}": duty for duty in stored}
+        assert all(duty.evidence for duty in stored if duty.state == "proved")
         self.proved = self._reasons("proved")
         self.failed = self._reasons("failed")
         self.untested = self._reasons("untested")

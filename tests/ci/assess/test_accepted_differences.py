@@ -7,6 +7,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 from checkout import CHECKOUT
+from duty_cells import duty_cell
 from many_entries import edit, spec_of
 from program import outlast_in_process
 
@@ -20,7 +21,6 @@ from outlast._internal.assess.verdict import obstacles_to_pass
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.places.as_written.reading.reader import read_stack
 from outlast._internal.results.checkers.lab_differences import difference_findings
-from outlast._internal.results.history.coverage import HostDuty
 
 PATRONI = (CHECKOUT / "examples/patroni/patroni.yml").read_text()
 FENCE = "lab-postgresql-pre-promote"
@@ -80,7 +80,7 @@ def test_a_duty_that_a_guess_decides_is_untested_until_that_is_accepted(tmp_path
         spec=spec_of(prod), seed=1, replay="", selection=FailureSelection(accepted=accepted)
     )
     plan = runnable_plan(request)
-    duties = [HostDuty("db2", "archives", "proved"), HostDuty("db3", "archives", "failed")]
+    duties = [duty_cell("db2", "archives", "proved"), duty_cell("db3", "archives", "failed")]
     assert [duty.state for duty in _without_guessed_proofs(duties, plan)] == [state, "failed"]
     assert bool(obstacles_to_pass(plan)) == (state == "untested")
 

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 from checkout import CHECKOUT
+from duty_cells import duty_cell
 from scripted_labs import Happening, proved_duties, report_of
 
 from outlast._internal.assess.experiment import experiment_of
@@ -14,7 +15,6 @@ from outlast._internal.base.config.writing import written_drill
 from outlast._internal.frontends.cli.main import run
 from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.results.history.assessment import FindingKind
-from outlast._internal.results.history.coverage import HostDuty
 
 
 def failures_of(spec):
@@ -65,11 +65,11 @@ def test_a_step_has_a_verdict_only_if_it_decided_every_planned_duty(step):
 def test_a_step_that_ended_early_or_could_not_probe_a_slot_has_no_verdict(step):
     duties = proved_duties(step.drill, step.spec)
     assert "no primary" in outcome_with(step, duties, obstacle="no primary").gap
-    assert "slot a carries on" in outcome_with(step, [*duties, HostDuty("cluster", "slot a carries on")]).gap
+    assert "slot a carries on" in outcome_with(step, [*duties, duty_cell("cluster", "slot a carries on")]).gap
 
 
 def test_a_failure_before_the_takeover_is_a_finding(step):
-    outcome = outcome_with(step, [HostDuty("a", "follows", "failed", "a did not follow b")])
+    outcome = outcome_with(step, [duty_cell("a", "follows", "failed", "a did not follow b")])
     assert outcome.found[FindingKind.NO_REJOIN].summary == "a did not follow b"
 
 

@@ -4,6 +4,7 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
+from duty_cells import duty_cell
 from histories import s, seen
 
 from outlast._internal.assess.evidence import UNDECIDED, explain
@@ -19,7 +20,6 @@ from outlast._internal.results.checkers.causes.novelty import (
     severity_of,
     summarise_logs,
 )
-from outlast._internal.results.history.coverage import HostDuty
 from outlast._internal.results.history.diagnosis import ScriptLine, Severity
 from outlast._internal.results.history.history import LogExcerpt
 
@@ -45,7 +45,7 @@ def refusal(text):
 
 def finding_of(monkeypatch, duty, lines):
     monkeypatch.setattr(logs, "_read_summary", lambda _: summary_of(*lines))
-    duties = (HostDuty("ant", duty, "failed"),)
+    duties = (duty_cell("ant", duty, "failed"),)
     outcome = add_failed_duties(RunOutcome(seed=1, duties=duties), duties)
     (occurrence,) = logs.add_log_evidence(outcome, SimpleNamespace(outages=[])).found.values()
     return occurrence

@@ -5,6 +5,7 @@ from dataclasses import replace
 from functools import cache
 
 import pytest
+from duty_cells import duty_cell
 from scripted_labs import Happening, report_of
 from secret_samples import SECRET
 
@@ -34,16 +35,15 @@ from outlast._internal.base.lab_differences import SIMULATED_OPERATOR
 from outlast._internal.experiments.campaigns.outcome import RunEnd
 from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.results.history.assessment import FindingKind, RecoveryObjectives
-from outlast._internal.results.history.coverage import HostDuty
 from outlast._internal.results.history.review import ReviewItem
 
 STEP = "tour-a-to-b"
-TOOK_OVER = HostDuty("b", "takes over", "proved")
-REJOINED = HostDuty("a", "rejoins", "proved")
-NO_TAKEOVER = HostDuty("b", "takes over", "failed", "b was not promoted")
-NO_REJOIN = HostDuty("a", "rejoins", "failed", "pg_rewind failed")
-NO_ROUTE = HostDuty("a", "haproxy serves", "failed", "no route")
-NO_SLOT = HostDuty("cluster", "slot s carries on", "failed", "it is gone")
+TOOK_OVER = duty_cell("b", "takes over", "proved")
+REJOINED = duty_cell("a", "rejoins", "proved")
+NO_TAKEOVER = duty_cell("b", "takes over", "failed", "b was not promoted")
+NO_REJOIN = duty_cell("a", "rejoins", "failed", "pg_rewind failed")
+NO_ROUTE = duty_cell("a", "haproxy serves", "failed", "no route")
+NO_SLOT = duty_cell("cluster", "slot s carries on", "failed", "it is gone")
 LEFT_OUT = {"fault_effects": {"verdict": "invalid", "obstacle": "steps-left-out"}}
 
 
@@ -57,7 +57,7 @@ def experiment(**traits):
         "checks": {"acked_lost": 0, "outage_s": 10, "leader_changes": 1},
     }
     drill = stored_drill(document, STEP)
-    duties = (HostDuty("b", "takes over", step=STEP), HostDuty("a", "rejoins", step=STEP))
+    duties = (duty_cell("b", "takes over", step=STEP), duty_cell("a", "rejoins", step=STEP))
     failure = FailureMode(drill=drill, duties=duties, detours=("c", "d"), **traits)
     return Experiment(failure, load_cluster("patroni"), drill, 10, 10)
 
@@ -208,8 +208,8 @@ def test_a_step_that_leaves_a_duty_out_has_no_verdict():
     partial = run([TOOK_OVER])
     assert (verdict(partial), next_repeat(partial)) == ("unknown", RepeatReason.INCONCLUSIVE)
     assert partial.outcome.gap == "the step did not show that a rejoins (1 of 1 duty proved)"
-    assert verdict(run([TOOK_OVER, HostDuty("a", "rejoins", is_testable=False)])) == "pass"
-    assert verdict(run([TOOK_OVER, REJOINED, HostDuty("cluster", "archives")])) == "unknown"
+    assert verdict(run([TOOK_OVER, duty_cell("a", "rejoins", is_testable=False)])) == "pass"
+    assert verdict(run([TOOK_OVER, REJOINED, duty_cell("cluster", "archives")])) == "unknown"
 
 
 def test_an_untested_duty_says_why():
@@ -245,7 +245,7 @@ def judge_with(*records, cut_short="", **changes):
 def test_every_verdict_but_a_pass_has_its_reason():
     mistake = ReviewItem(file="patroni.yml", line=1, severity="error", summary="ttl is too short")
     on_server = replace(run(), outcome=replace(run().outcome, store="runs/1", server_review=(mistake,)))
-    slot = HostDuty("cluster", "slot s carries on")
+    slot = duty_cell("cluster", "slot s carries on")
     assert judge_with(run()) == ("pass", None)
     assert judge_with(run(lost=1)) == ("fail", None, f"{STEP} missed your objectives")
     assert judge_with(run(), review=(mistake,)) == ("fail", None, "the review found 1 error in your files")
@@ -262,7 +262,7 @@ def test_every_verdict_but_a_pass_has_its_reason():
 
 
 def test_a_shortened_list_has_a_verdict_only_on_what_ran():
-    other = replace(experiment().failure, duties=(HostDuty("c", "follows"),))
+    other = replace(experiment().failure, duties=(duty_cell("c", "follows"),))
     excluded = ExcludedFailure(other, "it is not allowed", shortens_list=True)
     assert judge_with(run(), not_selected=(other,)) == ("unknown", "pass", "--only leaves out 1 failure")
     assert judge_with(run(), excluded=(excluded,)) == ("unknown", "pass", "the list lacks 1 excluded failure")
@@ -275,7 +275,7 @@ def test_a_shortened_list_has_a_verdict_only_on_what_ran():
         ({"feature_duties": other.duties}, "no step of the tour has probed it"),
     ):
         assert coverage_of(replace(state.plan, **changes), state.cases)[2:] == (
-            HostDuty("c", "follows", reason=reason),
+            duty_cell("c", "follows", reason=reason),
         )
 
 

@@ -26,7 +26,6 @@ from outlast._internal.results.history.assessment import (
     RecoveryObjectives,
     TimelineEvent,
 )
-from outlast._internal.results.history.coverage import keeps_writes_going
 from outlast._internal.results.history.review import ReviewItem
 
 SEVERITY: Final = {kind: place for place, kind in enumerate(FindingKind)}
@@ -442,10 +441,11 @@ class Confirmed:
         """Return the failed duties that a run without any failure has not proved. Removing a duty cures nothing."""
         if outcome.gap or outcome.has_failed_duty or outcome.detour != self.worst.detour:
             return set()
-        failed = {duty.duty for duty in self.worst.duties if duty.state == "failed"}
-        planned = {duty.duty for duty in self.case.experiment.failure.duties}
-        due = {duty for duty in failed if duty in planned or not keeps_writes_going(duty)}
-        return due - {duty.duty for duty in outcome.duties if duty.state == "proved"}
+        failed = {duty.task for duty in self.worst.duties if duty.state == "failed"}
+        planned = {duty.task for duty in self.case.experiment.failure.duties}
+        due = {task for task in failed if task in planned or not task.kind.keeps_writes_going}
+        proved = {duty.task for duty in outcome.duties if duty.state == "proved"}
+        return {task.label for task in due - proved}
 
     def _inconclusive_reason(self, outcome: RunOutcome, experiment: Experiment) -> str:
         """Return why a run with a remedy does not show that the finding is gone, or ""."""

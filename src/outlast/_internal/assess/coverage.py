@@ -8,8 +8,8 @@ from dataclasses import replace
 from outlast._internal.assess.cases import FailureCase
 from outlast._internal.assess.judge import unaccepted_findings
 from outlast._internal.assess.plan import RunnablePlan
-from outlast._internal.results.history.coverage import WHOLE_CLUSTER, HostDuty, combined, risks_only_downtime
-from outlast._internal.results.history.features import ARCHIVES
+from outlast._internal.results.history.coverage import WHOLE_CLUSTER, HostDuty, combined
+from outlast._internal.results.history.duties import ARCHIVES
 
 
 def coverage_of(plan: RunnablePlan, cases: Sequence[FailureCase]) -> tuple[HostDuty, ...]:
@@ -25,33 +25,33 @@ def coverage_of(plan: RunnablePlan, cases: Sequence[FailureCase]) -> tuple[HostD
         duties += [
             replace(duty, reason=left.reason, is_testable=left.shortens_list) for duty in left.failure.duties
         ]
-    seen = {duty.duty for duty in duties}
+    seen = {duty.task for duty in duties}
     steps = [case for case in cases if case.experiment.failure.duties]
     is_excused = bool(steps) and all(map(_excuses_probes, steps))
     for duty in plan.feature_duties:
-        if duty.duty not in seen and not plan.place.has_labs:
+        if duty.task not in seen and not plan.place.has_labs:
             reason = "only a lab probes this separately"
             duties.append(replace(duty, reason=reason, is_testable=False, risks=()))
-        elif duty.duty not in seen:
+        elif duty.task not in seen:
             reason = duty.reason or "no step of the tour has probed it"
             duties.append(replace(duty, reason=reason, is_accepted=is_excused))
     # A port or a slot belongs to the whole cluster, until a host is blamed for its failure.
-    blamed = {duty.duty for duty in duties if duty.state == "failed"}
+    blamed = {duty.task for duty in duties if duty.state == "failed"}
     return tuple(
         duty
         for duty in combined(duties)
-        if duty.state == "failed" or duty.host != WHOLE_CLUSTER or duty.duty not in blamed
+        if duty.state == "failed" or duty.host != WHOLE_CLUSTER or duty.task not in blamed
     )
 
 
 def _judge_entries(duties: Sequence[HostDuty], plan: RunnablePlan) -> Iterator[HostDuty]:
     """Name the ports, databases and logins, and apply ``--accept`` to those that worked in no run."""
-    names = {duty.duty: duty.name for duty in plan.feature_duties}
-    proved = {duty.duty for duty in duties if duty.state == "proved"}
+    names = {duty.task: duty.name for duty in plan.feature_duties}
+    proved = {duty.task for duty in duties if duty.state == "proved"}
     for duty in duties:
         if not duty.never_worked:
-            yield replace(duty, name=names.get(duty.duty, ""))
-        elif duty.duty in proved:
+            yield replace(duty, name=names.get(duty.task, ""))
+        elif duty.task in proved:
             yield replace(
                 duty, never_worked=False, reason=f"it worked in one run, but in another, {duty.reason}"
             )
@@ -65,7 +65,7 @@ def _without_guessed_proofs(duties: Sequence[HostDuty], plan: RunnablePlan) -> I
     """Count a duty as untested if a guess in the cluster's favour is all that proved it."""
     guesses = {guess.duty: guess for guess in plan.open_guesses}
     for duty in duties:
-        guess = guesses.get(ARCHIVES if duty.reads_archive else duty.duty)
+        guess = guesses.get(ARCHIVES.label if duty.reads_archive else duty.duty)
         if duty.state == "proved" and guess:
             yield replace(duty, state="untested", reason=f"{guess.yours}, and {guess.lab} [{guess.name}]")
         else:
@@ -90,6 +90,6 @@ def _duties_of(case: FailureCase) -> Iterator[HostDuty]:
     if runs and not has_failed:
         reason = runs[-1].gap or reason
     for duty in case.experiment.failure.duties:
-        if not any((duty.host, duty.duty) == (other.host, other.duty) for other in decided):
-            is_excused = case.is_accepted_by_name or (has_failed and risks_only_downtime(duty.duty))
+        if not any((duty.host, duty.task) == (other.host, other.task) for other in decided):
+            is_excused = case.is_accepted_by_name or (has_failed and duty.kind.risks_only_downtime)
             yield replace(duty, reason=reason, is_accepted=is_tolerated and is_excused)

@@ -17,7 +17,8 @@ from outlast._internal.assess.outcome import DATA_KINDS
 from outlast._internal.assess.trials import Trial
 from outlast._internal.results.checkers.base import Verdict
 from outlast._internal.results.history.assessment import FindingKind
-from outlast._internal.results.history.coverage import TAKES_OVER, HostDuty, undecided_duties
+from outlast._internal.results.history.coverage import HostDuty, undecided_duties
+from outlast._internal.results.history.duties import TAKES_OVER
 
 SEVERE: Final = DATA_KINDS | {FindingKind.NO_FAILOVER}
 RUNS_MAX: Final = 3
@@ -154,7 +155,7 @@ def _choose_detour(trial: Trial) -> str | None:
     results: list[HostDuty] = []
     for run in trial.outcomes:
         results.extend(run.duties)
-    undecided = {duty.duty for duty in undecided_duties(failure.duties, results)}
+    undecided = {duty.task for duty in undecided_duties(failure.duties, results)}
     if TAKES_OVER not in undecided:
         return None
     tried = {run.detour for run in trial.outcomes}

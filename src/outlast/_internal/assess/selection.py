@@ -10,7 +10,7 @@ from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.lab_differences import is_difference_name
 from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.results.history.assessment import DOWNTIME_SUFFIX, accepted_names
-from outlast._internal.results.history.coverage import TOUR, HostDuty, is_tour_step
+from outlast._internal.results.history.coverage import RECOVERY, TOUR, HostDuty, groups_of
 from outlast._internal.results.history.features import is_entry_name
 
 
@@ -80,13 +80,15 @@ class FailureSelection:
         return not self.only or _is_among(name, self.only)
 
     def runs_any(self, name: str) -> bool:
-        """Return whether ``only`` lets a failure run, or any step of it if it is the tour.
+        """Return whether ``only`` lets a failure run, or any step of it if it is ``tour`` or ``recovery``.
 
         A port, a database, a login or a difference may be accepted with any selection.
         """
         if is_entry_name(name) or is_difference_name(name):
             return True
-        return self.selects(name) or (name == TOUR and any(map(is_tour_step, self.only)))
+        if {name, *self.only}.issuperset((TOUR, RECOVERY)) and name in (TOUR, RECOVERY):
+            return True
+        return self.selects(name) or any(name in groups_of(selected) for selected in self.only)
 
     def accepts(self, name: str, suffix: str = "") -> bool:
         """Return whether ``accepted`` names a failure with exactly this suffix."""
@@ -110,10 +112,16 @@ class FailureSelection:
         entries = sorted({duty.name for duty in duties if duty.name})
         self._check_entries(entries)
         known = [failure.drill.name for failure in failures]
-        known += [TOUR] if any(map(is_tour_step, known)) else []
+        known += sorted(set().union(*map(groups_of, known)))
         for option, names in self.names_by_option.items():
             offered = known + entries if option == "--accept" else known
             for name in names:
+                if known and name == RECOVERY and name not in known:
+                    raise ConfigError(
+                        "this cluster's list has no step that rebuilds a node or restores a backup",
+                        key=option,
+                        hint="those steps run only in a lab of your own files; outlast collect gathers them",
+                    )
                 if known and name not in known:
                     raise ConfigError(
                         f"this cluster's list has no failure named {name!r}",
@@ -139,7 +147,7 @@ class FailureSelection:
 
 
 def _is_among(name: str, values: Sequence[str], suffix: str = "") -> bool:
-    return name + suffix in values or (is_tour_step(name) and TOUR + suffix in values)
+    return any(candidate + suffix in values for candidate in (name, *groups_of(name)))
 
 
 def failure_names(values: object, option: str) -> tuple[str, ...]:

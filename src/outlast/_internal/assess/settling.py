@@ -15,15 +15,9 @@ from outlast._internal.assess.reading.tour import add_failed_duties
 from outlast._internal.base.wording import sentence
 from outlast._internal.lab.interfaces.assessment import Remedy
 from outlast._internal.results.history.assessment import DOWNTIME_KINDS, FindingKind
-from outlast._internal.results.history.coverage import (
-    FOLLOWS,
-    REJOINS,
-    TAKES_OVER,
-    TOUR,
-    WHOLE_CLUSTER,
-    HostDuty,
-)
-from outlast._internal.results.history.review import REVIEW_KEY, SERVES, ReviewItem
+from outlast._internal.results.history.coverage import TOUR, WHOLE_CLUSTER, HostDuty
+from outlast._internal.results.history.duties import FOLLOWS, REJOINS, Duty, DutyKind
+from outlast._internal.results.history.review import REVIEW_KEY, ReviewItem
 from outlast._internal.results.report.review import first_place, merged
 
 HOST_DIFFERS: Final = "host-differs"
@@ -67,7 +61,7 @@ def confirmed_by(
     failed = [
         cell
         for cell in run.duties
-        if cell.state == "failed" and (cell.duty in (FOLLOWS, REJOINS)) == is_about_standby
+        if cell.state == "failed" and (cell.task in (FOLLOWS, REJOINS)) == is_about_standby
     ]
     return [
         item for item in review if _tests(experiment, item) or any(_explains(item, cell) for cell in failed)
@@ -86,12 +80,17 @@ def _tests(experiment: Experiment, item: ReviewItem) -> bool:
 
 
 def _explains(item: ReviewItem, cell: HostDuty) -> bool:
-    # A takeover also fails if no proxy leads to the new primary.
-    duties = (SERVES, TAKES_OVER) if item.duty == SERVES else item.duty
-    # A node's duty also depends on the old or new primary, which the label names.
-    involved = {cell.host, *(cell.label.split() if item.duty != SERVES else ())}
+    if item.settled_by != TOUR:
+        return False
+    predicted = Duty.from_label(item.duty).kind
+    if predicted is DutyKind.SERVE:
+        # A takeover also fails if no proxy leads to the new primary.
+        kinds, involved = {DutyKind.SERVE, DutyKind.TAKEOVER}, {cell.host}
+    else:
+        # A node's duty also depends on the old or new primary, which the label names.
+        kinds, involved = {predicted}, {cell.host, *cell.label.split()}
     is_there = not item.hosts or not involved.isdisjoint((*item.hosts, WHOLE_CLUSTER))
-    return item.settled_by == TOUR and cell.duty.endswith(duties) and is_there
+    return cell.kind in kinds and is_there
 
 
 def predicted_cause(items: Sequence[ReviewItem]) -> str:
@@ -168,7 +167,8 @@ def _has_passed(
     coverage: Sequence[HostDuty],
 ) -> bool:
     if item.settled_by == TOUR:
-        cells = [cell for cell in coverage if cell.duty.endswith(item.duty) and cell.is_testable]
+        predicted = Duty.from_label(item.duty).kind
+        cells = [cell for cell in coverage if cell.kind is predicted and cell.is_testable]
         own = [cell for cell in cells if cell.host in item.hosts]
         cells += [cell for cell in coverage if (cell.host, cell.state) == (WHOLE_CLUSTER, "failed")]
         cells += [cell for cell in coverage if cell.never_worked or cell.name in item.entries]

@@ -11,7 +11,8 @@ from outlast._internal.deployment.formats.settings import Edit, FileSetting
 from outlast._internal.deployment.formats.unknown import is_known, skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.templates import naming_template
-from outlast._internal.results.history.review import SERVES, ReviewItem
+from outlast._internal.results.history.duties import SERVES
+from outlast._internal.results.history.review import ReviewItem
 from outlast._internal.review.catalog import all_checks
 from outlast._internal.review.entries import entries_defined_at
 from outlast._internal.review.rule import Problem, ReviewRule
@@ -110,7 +111,7 @@ def item_of(rule: ReviewRule, problem: Problem, deployment: Deployment) -> Revie
         is_trade_off=rule.is_trade_off,
         has_patch=problem.fix is not None,
         settled_by=rule.settling_failure,
-        duty=rule.duty,
+        duty=rule.duty.label if rule.duty else "",
         hosts=_hosts_of(problem, deployment) if rule.settling_failure else (),
         entries=entries_defined_at(at, deployment) if rule.duty == SERVES else (),
     )

@@ -28,9 +28,10 @@ from typing import Literal
 
 from outlast._internal.deployment.formats.settings import Edit, FileSetting
 from outlast._internal.deployment.model.deployment import Deployment
-from outlast._internal.results.history.coverage import FOLLOWS as FOLLOWS
-from outlast._internal.results.history.coverage import TAKES_OVER as TAKES_OVER
 from outlast._internal.results.history.coverage import TOUR
+from outlast._internal.results.history.duties import FOLLOWS as FOLLOWS
+from outlast._internal.results.history.duties import TAKES_OVER as TAKES_OVER
+from outlast._internal.results.history.duties import Duty
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,7 +128,7 @@ class ReviewRule:
     is_trade_off: bool = False
     hides_others: bool = False
     settled_by: str = ""
-    duty: str = ""
+    duty: Duty | None = None
 
     @property
     def settling_failure(self) -> str:

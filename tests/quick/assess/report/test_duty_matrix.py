@@ -6,6 +6,7 @@ from xml.etree import ElementTree
 
 import pytest
 from assessments import LOSS, SWITCHOVER, SYNC, failing_assessment, nine_hosts
+from duty_cells import duty_cell
 from rich.console import Console
 
 from outlast._internal.assess.report import document, html, junit, print_assessment
@@ -13,7 +14,6 @@ from outlast._internal.assess.report.duty_table import add_duty_table
 from outlast._internal.assess.report.setbacks import setbacks
 from outlast._internal.assess.report.terminal import print_assessment_summary
 from outlast._internal.results.history.assessment import FindingKind
-from outlast._internal.results.history.coverage import HostDuty
 from outlast._internal.results.report.lines import Lines
 
 TOURED = failing_assessment(
@@ -66,8 +66,8 @@ def test_a_guess_is_stated_once_and_marks_its_rows_even_if_they_are_folded():
 
 
 def test_a_host_that_took_over_too_late_is_not_said_to_have_stayed_a_standby():
-    late = HostDuty("db2", "takes over", "failed", "that took 56.0 s", downtime_s=56.0)
-    never = HostDuty("db3", "takes over", "failed", "db3 was not promoted")
+    late = duty_cell("db2", "takes over", "failed", "that took 56.0 s", downtime_s=56.0)
+    never = duty_cell("db3", "takes over", "failed", "db3 was not promoted")
     finding = replace(LOSS, kind=FindingKind.NO_FAILOVER, by_design=False)
     coverage = (replace(late, step="partition"), replace(never, step="partition"))
     report = printed(print_assessment, failing_assessment(coverage=coverage, findings=(finding,)))
@@ -125,7 +125,7 @@ def test_a_failure_is_worse_only_beyond_the_variation_between_runs(before, after
 
 
 def test_a_step_that_the_fix_lets_finish_is_not_worse():
-    takeover = HostDuty("db3", "takes over", "proved", downtime_s=4.9, step="tour-db2-to-db3")
+    takeover = duty_cell("db3", "takes over", "proved", downtime_s=4.9, step="tour-db2-to-db3")
     serving = replace(takeover, duty="haproxy serves", state="failed", downtime_s=None)
     after = (replace(takeover, downtime_s=22.8), replace(serving, state="proved"))
     assert setbacks(replace(TOURED, coverage=(takeover, serving), coverage_with_fix=after)) == {}
@@ -133,10 +133,10 @@ def test_a_step_that_the_fix_lets_finish_is_not_worse():
 
 def test_a_duty_is_worse_if_it_fails_or_takes_longer_but_not_if_it_has_yet_to_run():
     after = (
-        HostDuty("db1", "takes over", "proved", downtime_s=40.0),
-        HostDuty("db1", "rejoins", "failed", "pg_rewind failed"),
-        HostDuty("db1", "follows", "failed"),
-        HostDuty("db2", "follows"),
+        duty_cell("db1", "takes over", "proved", downtime_s=40.0),
+        duty_cell("db1", "rejoins", "failed", "pg_rewind failed"),
+        duty_cell("db1", "follows", "failed"),
+        duty_cell("db2", "follows"),
     )
     assert setbacks(replace(TOURED, coverage_with_fix=after)) == {
         "takes over (db1)": "downtime rises from 21.4 s to 40.0 s",

@@ -3,23 +3,23 @@
 from dataclasses import replace
 
 import pytest
+from duty_cells import duty_cell
 from scripted_labs import Happening, ScriptedLabs
 
 from outlast._internal.assess.report.exceptions import acceptance_notes
 from outlast._internal.assess.report.summary import answer
 from outlast._internal.assess.selection import FailureSelection
 from outlast._internal.lab.interfaces.registry import system
-from outlast._internal.results.history.coverage import HostDuty
 
-NO_ROUTE = HostDuty("a", "haproxy serves", "failed", "no route")
-REJOINED = HostDuty("a", "rejoins", "proved")
+NO_ROUTE = duty_cell("a", "haproxy serves", "failed", "no route")
+REJOINED = duty_cell("a", "rejoins", "proved")
 
 
 @pytest.fixture(autouse=True)
 def first_failure_is_a_step(assess, monkeypatch):
     patroni = type(system("patroni"))
     listed = patroni.failures
-    duties = tuple(HostDuty("a", duty, step="tour-a") for duty in ("loss is survived", "rejoins"))
+    duties = tuple(duty_cell("a", duty, step="tour-a") for duty in ("loss is survived", "rejoins"))
 
     def failures(self, spec):
         found = listed(self, spec)
@@ -58,7 +58,7 @@ async def test_the_offered_acceptance_leads_to_a_pass(assess, duties, accepted, 
 async def test_only_full_acceptance_excuses_a_slot_that_no_step_reached(
     assess, monkeypatch, accepted, verdict
 ):
-    slot = HostDuty("cluster", "slot a carries on")
+    slot = duty_cell("cluster", "slot a carries on")
     monkeypatch.setattr(type(system("patroni")), "feature_duties", lambda *_: [slot])
     step = labs(lambda _: Happening(duties=[NO_ROUTE, REJOINED]))
     assert (await assess(step, selection=FailureSelection(accepted=(accepted,)))).verdict == verdict

@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 import pytest
+from duty_cells import duty_cell
 from scripted_labs import Happening, ScriptedLabs
 
 from outlast._internal.assess.report.duties import duty_counts, state_text
@@ -13,13 +14,12 @@ from outlast._internal.assess.selection import FailureSelection
 from outlast._internal.base.config import load_cluster
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.lab.interfaces.registry import system
-from outlast._internal.results.history.coverage import HostDuty
 from outlast._internal.results.history.review import ReviewItem
 
 PRIMARY, STANDBY, *_ = (node.name for node in load_cluster("patroni", []).nodes)
-LOGIN = HostDuty("cluster", "login billing works", name="login-billing")
-DATABASE = HostDuty("cluster", "database orders works", name="database-orders")
-REJOINS = HostDuty("a", "rejoins")
+LOGIN = duty_cell("cluster", "login billing works", name="login-billing")
+DATABASE = duty_cell("cluster", "database orders works", name="database-orders")
+REJOINS = duty_cell("a", "rejoins")
 WARNING = ReviewItem(
     file="pgbouncer.ini",
     line=2,

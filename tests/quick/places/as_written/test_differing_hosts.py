@@ -1,6 +1,7 @@
 """A host that differs gets its program's failures, and a failure settles the warnings that name it."""
 
 import pytest
+from duty_cells import duty_cell
 from sound_clusters import write_cluster
 
 from outlast._internal.assess.experiment import Experiment
@@ -10,7 +11,7 @@ from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.places.as_written.reading.reader import describe, stack_of
 from outlast._internal.places.as_written.system import AsWrittenSystem
 from outlast._internal.results.history.assessment import FindingKind
-from outlast._internal.results.history.coverage import REJOINS, HostDuty, serves
+from outlast._internal.results.history.duties import REJOINS, serves
 from outlast._internal.review.catalog import all_rules
 from outlast.sdk import ClusterSpec
 
@@ -81,7 +82,7 @@ def test_no_rule_names_a_failure_that_the_tour_takes_off_the_list(wrong_port):
 def test_only_the_predicted_duty_on_its_hosts_settles_a_warning(wrong_port, cells, outcome, severity):
     spec, warning, failures = wrong_port
     step = next(failure for failure in failures if failure.duties)
-    duties = tuple(HostDuty(*cell) for cell in cells)
+    duties = tuple(duty_cell(*cell) for cell in cells)
     run = RunOutcome(seed=1, found={FindingKind.SLOW_RECOVERY: Occurrence("Writes stopped")}, duties=duties)
     (settled,) = settled_review([warning], [(Experiment(step, spec, step.drill, 30, 30), run)], duties)
     assert (settled.outcome, settled.severity) == (outcome, severity)

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
 import pytest
+from duty_cells import duty_cell
 from many_entries import edit, many_entries, spec_of
 
 from outlast._internal.assess.outcome import RunOutcome
@@ -17,7 +18,6 @@ from outlast._internal.places.as_written.production.named_entry import NamedEntr
 from outlast._internal.places.as_written.production.named_features import NamedFeatures
 from outlast._internal.places.as_written.reading.reader import stack_of
 from outlast._internal.places.as_written.running.entries import probed_state
-from outlast._internal.results.history.coverage import HostDuty
 from outlast._internal.results.history.features import FeatureKind
 from outlast._internal.review.engine import check_deployment
 
@@ -89,8 +89,8 @@ def test_a_prediction_names_the_entry_that_its_line_defines(review):
 def test_only_a_working_entry_refutes_its_warning(spec, review, result, outcome):
     item = next(item for item in review if item.rule == "pgbouncer-port")
     coverage = [
-        HostDuty(item.hosts[0], "pgbouncer serves", "proved"),
-        HostDuty("cluster", "database orders works", name="database-orders", **result),
+        duty_cell(item.hosts[0], "pgbouncer serves", "proved"),
+        duty_cell("cluster", "database orders works", name="database-orders", **result),
     ]
     (settled,) = settled_review([item], [(SimpleNamespace(spec=spec), RunOutcome(seed=1))], coverage)
     assert settled.outcome == outcome

@@ -11,7 +11,8 @@ from outlast._internal.base.config.fields import generated_name
 from outlast._internal.base.config.tour import TourStep
 from outlast._internal.experiments.campaigns.outcome import RunEnd
 from outlast._internal.lab.interfaces.assessment import FailureMode
-from outlast._internal.results.history.coverage import DUTIES, fails_over, serves
+from outlast._internal.results.history.coverage import DUTIES
+from outlast._internal.results.history.duties import DutyKind
 
 
 def with_step(failure: FailureMode, **changes: Any) -> FailureMode:
@@ -22,7 +23,7 @@ def with_step(failure: FailureMode, **changes: Any) -> FailureMode:
 
 def without_carriers(failure: FailureMode) -> FailureMode:
     """Return a step that proves nothing about the proxies, because the clients may bypass them."""
-    duties = tuple(duty for duty in failure.duties if not duty.duty.endswith((serves(""), fails_over(""))))
+    duties = tuple(duty for duty in failure.duties if duty.kind not in (DutyKind.SERVE, DutyKind.FAILOVER))
     return replace(with_step(failure, carriers=()), duties=duties)
 
 

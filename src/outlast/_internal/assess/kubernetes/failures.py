@@ -119,7 +119,8 @@ class FailureList:
                 is_cautious=True,
             )
             duties = (
-                HostDuty(host, duty, step=name) for host, duty in takeover_duties(nodes, primary, successor)
+                HostDuty.untested(host, duty, step=name)
+                for host, duty in takeover_duties(nodes, primary, successor)
             )
             drill = replace(loss.drill, name=name, title=title, tour=tour)
             yield replace(loss, drill=drill, duties=tuple(duties), needs_failover=True)

@@ -80,16 +80,16 @@ def _suspect_programs(kind: FindingKind, occurrence: Occurrence, outcome: RunOut
     failed = [
         duty for duty in outcome.duties if duty.state == "failed" and classify_duty(duty, outcome) is kind
     ]
-    subject = failed[0].duty.split()[0] if failed else ""
     if kind is not FindingKind.FEATURE_LOST:
         if not occurrence.stuck_host:
             return ()
-        return (subject,) if canonical_program(subject) else _NODE_PROGRAMS
-    # The name of a feature's duty and the ID of its cause both start with the feature's kind.
-    subject = subject or "".join(occurrence.rules[:1])
-    if subject.startswith((FeatureKind.PORT, "read")):
+        program = failed[0].subject if failed else ""
+        return (program,) if canonical_program(program) else _NODE_PROGRAMS
+    # The kind of a feature's duty and the ID of its cause both start with the feature's kind.
+    feature = failed[0].kind if failed else "".join(occurrence.rules[:1])
+    if feature.startswith((FeatureKind.PORT, FeatureKind.READ_PORT)):
         return _PORT_PROGRAMS
-    if subject.startswith((FeatureKind.LOGIN, FeatureKind.DATABASE)):
+    if feature.startswith((FeatureKind.LOGIN, FeatureKind.DATABASE)):
         return _LOGIN_PROGRAMS
     return ("postgres",)
 

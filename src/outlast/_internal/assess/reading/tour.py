@@ -12,19 +12,20 @@ from outlast._internal.assess.reading.shown_run import ShownRun, read_details
 from outlast._internal.results.checkers.base import Verdict
 from outlast._internal.results.history.assessment import FindingKind
 from outlast._internal.results.history.coverage import (
-    CATCHES_UP,
     DUTIES,
+    PROBED_CAUSE,
+    WHOLE_CLUSTER,
+    HostDuty,
+    undecided_duties,
+)
+from outlast._internal.results.history.duties import (
+    CATCHES_UP,
     FOLLOWS,
     LOSS_SURVIVED,
-    PROBED_CAUSE,
     REBUILT,
     REJOINS,
     RESTORES,
     TAKES_OVER,
-    WHOLE_CLUSTER,
-    HostDuty,
-    keeps_writes_going,
-    undecided_duties,
 )
 
 
@@ -49,8 +50,8 @@ def add_duties(outcome: RunOutcome, run: ShownRun, experiment: Experiment) -> Ru
     missing = undecided_duties(experiment.failure.duties, duties)
     if missing and not outcome.gap and check.verdict is Verdict.PASS:
         first = missing[0]
-        reasons = [duty.reason for duty in duties if (duty.host, duty.duty) == (first.host, first.duty)]
-        claim = first.duty if first.duty == RESTORES else f"{first.host} {first.duty}"
+        reasons = [duty.reason for duty in duties if (duty.host, duty.task) == (first.host, first.task)]
+        claim = first.duty if first.task == RESTORES else f"{first.host} {first.duty}"
         gap = f"the step did not show that {claim} ({next(filter(None, reasons), check.summary)})"
         return replace(outcome, gap=gap)
     return outcome
@@ -81,22 +82,22 @@ def add_failed_duties(outcome: RunOutcome, failed: Sequence[HostDuty]) -> RunOut
 
 def _locate(occurrence: Occurrence, duty: HostDuty) -> Occurrence:
     """Blame the host of a failed duty, unless probes have found the stuck hop, or that host was merely lost."""
-    if occurrence.stuck_program or duty.host == WHOLE_CLUSTER or duty.duty == LOSS_SURVIVED:
+    if occurrence.stuck_program or duty.host == WHOLE_CLUSTER or duty.task == LOSS_SURVIVED:
         return occurrence
     return replace(occurrence, stuck_host=duty.host)
 
 
 def classify_duty(duty: HostDuty, outcome: RunOutcome) -> FindingKind:
     """Return the kind of finding that a failed duty stands for."""
-    if duty.duty in (FOLLOWS, REJOINS, CATCHES_UP, REBUILT):
+    if duty.task in (FOLLOWS, REJOINS, CATCHES_UP, REBUILT):
         return FindingKind.NO_REJOIN
-    if duty.duty == RESTORES:
+    if duty.task == RESTORES:
         return FindingKind.NO_RESTORE
-    if not keeps_writes_going(duty.duty):
+    if not duty.kind.keeps_writes_going:
         return FindingKind.FEATURE_LOST
     if FindingKind.SLOW_RECOVERY in outcome.found:
         return FindingKind.SLOW_RECOVERY
-    if duty.duty == TAKES_OVER or FindingKind.NO_FAILOVER in outcome.found:
+    if duty.task == TAKES_OVER or FindingKind.NO_FAILOVER in outcome.found:
         return FindingKind.NO_FAILOVER
     return FindingKind.SLOW_RECOVERY
 
@@ -106,11 +107,11 @@ def _time_duty(duty: HostDuty, outcome: RunOutcome, experiment: Experiment) -> H
     if duty.downtime_s is None or outcome.outage_s is None:
         return duty
     downtime_s = min(duty.downtime_s, outcome.outage_s)
-    if keeps_writes_going(duty.duty):
+    if duty.kind.keeps_writes_going:
         duty = replace(duty, downtime_s=downtime_s)
     limit_s = experiment.outage_limit_s
     if FindingKind.SLOW_RECOVERY in outcome.found and duty.state == "proved" and downtime_s > limit_s:
-        delay = "that took" if keeps_writes_going(duty.duty) else "it was down for"
+        delay = "that took" if duty.kind.keeps_writes_going else "it was down for"
         reason = f"{duty.reason}, but {delay} {downtime_s:.1f} s; the limit is {limit_s:g} s"
         return replace(duty, state="failed", reason=reason)
     return duty

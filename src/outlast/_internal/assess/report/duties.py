@@ -7,15 +7,14 @@ from dataclasses import dataclass
 from typing import Final
 
 from outlast._internal.assess.report.wording import listed, seconds, sentence
-from outlast._internal.results.history.coverage import (
+from outlast._internal.results.history.coverage import WHOLE_CLUSTER, HostDuty
+from outlast._internal.results.history.duties import (
     CATCHES_UP,
     FOLLOWS,
     LOSS_SURVIVED,
     REBUILT,
     REJOINS,
     TAKES_OVER,
-    WHOLE_CLUSTER,
-    HostDuty,
 )
 
 _FIRST_ROWS: Final = (TAKES_OVER, FOLLOWS, REJOINS, LOSS_SURVIVED, CATCHES_UP, REBUILT)
@@ -50,7 +49,7 @@ def duty_matrix(coverage: Sequence[HostDuty]) -> DutyMatrix:
 
 def _row_order(cell: HostDuty) -> tuple[int, str]:
     """Put the duties of nodes first, and keep those of one program together."""
-    rank = _FIRST_ROWS.index(cell.duty) if cell.duty in _FIRST_ROWS else len(_FIRST_ROWS)
+    rank = _FIRST_ROWS.index(cell.task) if cell.task in _FIRST_ROWS else len(_FIRST_ROWS)
     return rank, cell.duty.partition(" ")[0]
 
 

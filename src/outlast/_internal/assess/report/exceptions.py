@@ -20,10 +20,8 @@ from outlast._internal.results.history.assessment import (
     accepted_names,
 )
 from outlast._internal.results.history.coverage import (
-    TOUR,
-    is_tour_step,
+    groups_of,
     open_duties,
-    risks_only_downtime,
     unaccepted_entries,
 )
 
@@ -107,7 +105,7 @@ def notes_besides_waits(assessment: Assessment) -> Iterator[str]:
     passed = [name for name in accepted if name in tested and _has_passed(tested[name])]
     if passed:
         yield f"You accept {listed(passed)}, which passed in this assessment."
-    known = {*tested, TOUR} if any(map(is_tour_step, tested)) else set(tested)
+    known = set(tested).union(*map(groups_of, tested))
     known.update(cell.name for cell in assessment.coverage if cell.never_worked or cell.state != "untested")
     if untested := [name for name in accepted if name not in known]:
         yield f"You accept {listed(untested)}, which this assessment did not test."
@@ -156,7 +154,7 @@ def _left_unchecked(assessment: Assessment) -> list[TestedFailure]:
     They include those that left the cluster without a primary, because the data cannot be read back then.
     """
     unreached = [cell for cell in open_duties(assessment.coverage) if not cell.never_worked]
-    cut_short = {cell.step for cell in unreached if not risks_only_downtime(cell.duty)}
+    cut_short = {cell.step for cell in unreached if not cell.kind.risks_only_downtime}
     failures = [failure for failure in listed_failures(assessment) if not failure.accepted]
     return [failure for failure in failures if failure.meets_rpo is None or failure.name in cut_short]
 

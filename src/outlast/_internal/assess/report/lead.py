@@ -14,7 +14,8 @@ from outlast._internal.assess.report.summary import count_exceptions, has_fix_pa
 from outlast._internal.assess.report.wording import count, listed, seconds, sentence
 from outlast._internal.deployment.titles import program_title
 from outlast._internal.results.history.assessment import AssessedFinding, Assessment, FindingKind, TriedRemedy
-from outlast._internal.results.history.coverage import TAKES_OVER, HostDuty
+from outlast._internal.results.history.coverage import HostDuty
+from outlast._internal.results.history.duties import TAKES_OVER
 
 _PROBLEMS: Final = {
     "address-not-held": "did not take the virtual address",
@@ -84,7 +85,7 @@ def describe_problem(finding: AssessedFinding) -> str:
 def _list_takeovers(finding: AssessedFinding, assessment: Assessment) -> list[HostDuty]:
     """Return the takeovers that a finding's step of the tour decided."""
     steps = [failure.name for failure in assessment.tested if failure.title == finding.failure]
-    return [cell for cell in assessment.coverage if cell.duty == TAKES_OVER and cell.step in steps]
+    return [cell for cell in assessment.coverage if cell.task == TAKES_OVER and cell.step in steps]
 
 
 def _describe_trigger(finding: AssessedFinding, assessment: Assessment) -> str:

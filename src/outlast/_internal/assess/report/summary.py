@@ -24,7 +24,8 @@ from outlast._internal.base.lab_differences import (
     unaccepted,
 )
 from outlast._internal.results.history.assessment import AssessedFinding, Assessment, FindingKind
-from outlast._internal.results.history.coverage import TAKES_OVER, TOUR, is_tour_step
+from outlast._internal.results.history.coverage import RECOVERY, TOUR, groups_of
+from outlast._internal.results.history.duties import TAKES_OVER
 from outlast._internal.results.report.review import counted
 
 _WHAT_HAPPENED: Final = {
@@ -65,10 +66,10 @@ def _omissions(assessment: Assessment) -> str:
 
 
 def _selected(assessment: Assessment) -> set[str]:
-    """Return the names in ``--only``, with ``tour`` replaced by the steps that the assessment mentions."""
+    """Return the names in ``--only``, with each group replaced by the steps that the assessment mentions."""
     names = [failure.name for failure in assessment.tested] + [cell.step for cell in assessment.coverage]
-    steps = filter(is_tour_step, names) if TOUR in assessment.only else ()
-    return {*assessment.only, *steps} - {TOUR, *assessment.not_selected}
+    steps = [name for name in names if set(groups_of(name)).intersection(assessment.only)]
+    return {*assessment.only, *steps} - {TOUR, RECOVERY, *assessment.not_selected}
 
 
 def overall_result(assessment: Assessment) -> str:
@@ -196,7 +197,7 @@ def _what_happened(finding: AssessedFinding, assessment: Assessment) -> str:
         unusable = [cell.name for cell in assessment.coverage if cell.never_worked and cell.state == "failed"]
         if unusable:
             return f"never let clients use {listed(unusable)}"
-    failed = [cell for cell in assessment.coverage if (cell.duty, cell.state) == (TAKES_OVER, "failed")]
+    failed = [cell for cell in assessment.coverage if (cell.task, cell.state) == (TAKES_OVER, "failed")]
     unpromoted = [cell.host for cell in failed if cell.downtime_s is None]  # the others took over too late
     if finding.kind is FindingKind.NO_FAILOVER and unpromoted:
         return f"did not fail over to {' or '.join(unpromoted)}"

@@ -16,6 +16,7 @@ from outlast._internal.drill.run.unaided import confirmation_s
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.features import ClientEntry, ShowsFeatures
 from outlast._internal.results.history.coverage import WHOLE_CLUSTER, HostDuty
+from outlast._internal.results.history.duties import Duty
 from outlast._internal.results.history.features import FeatureKind, FeatureState, duty_of
 from outlast._internal.results.history.history import STEADY_S, FaultRecord
 
@@ -129,7 +130,7 @@ class FeatureDuties:
         """Replace what some features were like before the first fault."""
         self._before |= {state.name: state for state in states}
 
-    def note_blocked_writes(self) -> set[str]:
+    def note_blocked_writes(self) -> set[Duty]:
         """Record that the clients cannot write, and return the duties whose earlier proofs no longer hold.
 
         An entry that is down keeps that downtime, even if it is judged only after the healing. Any other entry at
@@ -197,7 +198,7 @@ class FeatureDuties:
         """Watch a sampled entry that works under a fault, and fail it unless its service becomes steady."""
         if duty.state != "proved" or duty.downtime_s is None:
             return duty
-        state = next(state for state in self._before.values() if duty_of(state.kind, state.name) == duty.duty)
+        state = next(state for state in self._before.values() if duty_of(state.kind, state.name) == duty.task)
         duty = await self._unsteady_duty(state, step, watches) or duty
         if duty.state == "untested":
             return duty
@@ -253,7 +254,7 @@ class FeatureDuties:
                 return replace(_duty(state, _WRITES_WERE_BLOCKED), is_testable=False)
             if state.level:
                 label = f"but needs {joined(sorted(set(entry.hosts)))}" if entry.hosts else ""
-                duty = replace(_duty(state, state.detail), state="proved", label=label)
+                duty = _proof(state, label)
                 self.proved.add(before.name)
                 break
         else:
@@ -271,7 +272,7 @@ class FeatureDuties:
         ):
             (state,) = await self._features.recheck_features([before], since_ns)
             if state.level >= before.level:
-                return replace(_duty(state, state.detail), state="proved")
+                return _proof(state)
             if not step.affected.isdisjoint(state.needs):
                 return None
         is_primarys = is_sync or before.kind is FeatureKind.ARCHIVING or before.position
@@ -316,4 +317,11 @@ def _hit_members(faults: Sequence[FaultRecord]) -> tuple[set[str], set[str]]:
 
 
 def _duty(state: FeatureState, reason: str) -> HostDuty:
-    return HostDuty(WHOLE_CLUSTER, duty_of(state.kind, state.name), reason=reason)
+    return HostDuty.untested(WHOLE_CLUSTER, duty_of(state.kind, state.name), reason)
+
+
+def _proof(state: FeatureState, label: str = "") -> HostDuty:
+    """Return the duty of a feature in which a probe found nothing wrong."""
+    if state.is_assumed:
+        return replace(_duty(state, state.detail), is_testable=False)
+    return _duty(state, "").as_proved(state.detail, f"{state.name}: {state.detail}", label=label)

@@ -29,6 +29,7 @@ from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.lab.routes.registry import outage_model
 from outlast._internal.results.checkers.overload import outage_grace_s
 from outlast._internal.results.history.coverage import HostDuty
+from outlast._internal.results.history.duties import Duty
 from outlast._internal.results.history.features import FeatureKind, FeatureRecord, FeatureState
 from outlast._internal.results.history.history import STEADY_S, FaultRecord, excused_nodes
 
@@ -139,7 +140,7 @@ class FeatureWatch:
         if self._duties:
             self._duties.compare_with([state for state in states if state.position])
 
-    def note_blocked_writes(self) -> set[str]:
+    def note_blocked_writes(self) -> set[Duty]:
         """Record that a step has failed while the clients cannot write. Return the duties that this puts in doubt."""
         return self._duties.note_blocked_writes() if self._duties else set()
 

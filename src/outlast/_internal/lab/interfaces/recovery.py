@@ -24,6 +24,7 @@ class UsedMethod:
         is_needless_fallback: Whether that choice failed although the lab had all that it needs.
         trouble: What went wrong, or would explain a failure, as a clause. It may be "".
         doubt: Why a success proves nothing about the user's own method, as a clause, or "".
+        evidence: What shows that this method did the work, such as a line of the manager's log.
     """
 
     description: str
@@ -33,6 +34,7 @@ class UsedMethod:
     trouble: str = ""
     doubt: str = ""
     is_users_job: bool = False
+    evidence: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,6 +68,10 @@ class Absence(Protocol):
         """
         ...
 
+    async def was_copied_again(self) -> bool:
+        """Return whether the standby, which runs again, has started from a new base backup."""
+        ...
+
     async def fetch_trouble(self) -> str:
         """Return a sentence if the standby cannot fetch from the archive the first file that it missed, or ""."""
         ...
@@ -96,7 +102,7 @@ class Recovery(Protocol):
         """Erase a standby's data directory, and start the user's method. The node may still be copying afterwards."""
         ...
 
-    def rebuilt_by(self, node: str) -> UsedMethod:
+    async def rebuilt_by(self, node: str) -> UsedMethod:
         """Return the method that the last ``rebuild`` of a node ended with."""
         ...
 

@@ -16,14 +16,13 @@ from outlast._internal.base.wording import joined
 from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.postgres.failures.standard import FailureCatalog
 from outlast._internal.postgres.failures.steps import BRIEF_S, START_S, Step, step
-from outlast._internal.results.history.coverage import (
+from outlast._internal.results.history.coverage import TOUR, WHOLE_CLUSTER, HostDuty
+from outlast._internal.results.history.duties import (
     FOLLOWS,
     LOSS_SURVIVED,
     REJOINS,
     TAKES_OVER,
-    TOUR,
-    WHOLE_CLUSTER,
-    HostDuty,
+    Duty,
     fails_over,
     hands_over,
     serves,
@@ -47,7 +46,7 @@ def with_tour(catalog: FailureCatalog, more_steps: Iterable[FailureMode] = ()) -
     return [*listed[:place], *steps, *listed[place:]]
 
 
-def takeover_duties(nodes: Sequence[str], primary: str, successor: str) -> list[tuple[str, str]]:
+def takeover_duties(nodes: Sequence[str], primary: str, successor: str) -> list[tuple[str, Duty]]:
     """Return the nodes' duties in a takeover, each with its node."""
     followers = [(node, FOLLOWS) for node in nodes if node not in (primary, successor)]
     return [(successor, TAKES_OVER), (primary, REJOINS), (primary, LOSS_SURVIVED), *followers]
@@ -210,12 +209,12 @@ def tour_failure(
     tour: TourStep,
     fault: Step,
     length_s: float,
-    duties: Iterable[tuple[str, str]],
+    duties: Iterable[tuple[str, Duty]],
 ) -> FailureMode:
     """Return a step of the tour, given its fault, its typical length, and its duties with their hosts."""
     name = generated_name(f"{TOUR}-{name}")
     if tour.primary not in ("", catalog.spec.primary().name):
         length_s += BRIEF_S + (catalog.failover_s if tour.move == "loss" else tour.settle_s)
     failure = catalog.failure(name, title, [fault], START_S + length_s, {})
-    planned = tuple(HostDuty(host, duty, step=name) for host, duty in dict.fromkeys(duties))
+    planned = tuple(HostDuty.untested(host, duty, step=name) for host, duty in dict.fromkeys(duties))
     return replace(failure, drill=replace(failure.drill, tour=tour), duties=planned)

@@ -109,8 +109,13 @@ async def after_recovery(primary: PrimarySession, since_ns: int, old_primary: st
         raise ClusterError(
             f"{primary.name} reports no archived WAL since its promotion; grant pg_monitor to check its archiver"
         )
-    if first.has_worked_since(since_ns) or (first.is_idle and not primary.may_switch_wal):
+    if first.has_worked_since(since_ns):
         return _state(primary)
+    if first.is_idle and not primary.may_switch_wal:
+        if first.archived_ago_s is not None:
+            return _state(primary)
+        detail = f"no WAL waits on {primary.name}, but it reports no archived file either"
+        return replace(_state(primary), detail=detail, is_assumed=True)
     if primary.may_switch_wal:
         await _wake(primary, first)
     return await _awaited(primary, since_ns)

@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
-from typing import Final, Literal
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass, replace
+from typing import Any, Final, Literal
+
+from outlast._internal.base.documents import value_of
+from outlast._internal.results.history.duties import Duty, DutyKind
 
 DutyState = Literal["proved", "failed", "untested"]
 
 TOUR: Final = "tour"
 """The name that stands for all steps of the tour. Each step's own name starts with ``tour-``."""
+RECOVERY: Final = "recovery"
+"""The name that stands for the steps of the tour that rebuild a node or restore a backup."""
 DUTIES: Final = "duties"
 """The name of the finding whose evidence holds the duties of a step."""
 PAUSED_NS: Final = "paused_ns"
@@ -17,13 +22,8 @@ PAUSED_NS: Final = "paused_ns"
 PROBED_CAUSE: Final = "probed-duty"
 """Stands among the rules of a finding whose cause is that of its failed duty."""
 
-TAKES_OVER: Final = "takes over"
-FOLLOWS: Final = "follows"
-REJOINS: Final = "rejoins"
-LOSS_SURVIVED: Final = "loss is survived"
-CATCHES_UP: Final = "catches up"
-REBUILT: Final = "is rebuilt"
-RESTORES: Final = "a backup restores"
+_RECOVERY_STEPS: Final = (f"{TOUR}-rebuild-", f"{TOUR}-restore")
+
 BY_OPERATOR: Final = "by an operator"
 NO_BACKUP: Final = "there is no backup to restore"
 FROM_ARCHIVE: Final = "from the archive"
@@ -32,42 +32,13 @@ WHOLE_CLUSTER: Final = "cluster"
 """The host of a duty that no single host has, such as a port on a virtual address or a replication slot."""
 
 
-def serves(program: str) -> str:
-    """Return the duty of a proxy, a pooler or a holder of an address to carry writes under each primary."""
-    return f"{program} serves"
-
-
-def hands_over(program: str) -> str:
-    """Return the duty to let another instance carry the writes while this one stays down."""
-    return f"{program} hands over"
-
-
-def fails_over(program: str) -> str:
-    """Return the duty of a proxy that leads the others to promote a standby, and to make the rest follow it."""
-    return f"{program} fails over"
-
-
-def survives_loss_of(count: int) -> str:
-    """Return the cluster's duty to work without several hosts at once."""
-    return f"{count} hosts' {LOSS_SURVIVED}"
-
-
-def keeps_writes_going(duty: str) -> bool:
-    """Return whether the clients' writes stop if a duty is not done."""
-    return duty.endswith((TAKES_OVER, LOSS_SURVIVED, serves(""), hands_over(""), fails_over("")))
-
-
-def risks_only_downtime(duty: str) -> bool:
-    """Return whether accepted downtime excuses a duty that was not tested. An untried takeover may also lose data."""
-    return keeps_writes_going(duty) and duty != TAKES_OVER
-
-
 @dataclass(frozen=True, slots=True)
 class HostDuty:
     """One cell of the matrix of hosts and duties.
 
     Attributes:
-        reason: The evidence for a proved duty, what went wrong with a failed one, or why it is untested.
+        duty: The duty's label.
+        reason: Why the duty is proved, what went wrong with a failed one, or why it is untested.
         label: A few words that qualify the state, such as "by switchover", "by an operator" or "under db1".
         downtime_s: How long the clients waited for this duty, if that was measured.
         step: The step of the tour that decided the state, as ``--only`` and ``--accept`` take it.
@@ -79,6 +50,8 @@ class HostDuty:
         cause: A sentence on why it failed, if a probe or the failing program has shown that.
         facts: Sentences about what the test showed, such as how much WAL a standby may miss.
         risks: Sentences about what endangers the data although it fails no duty, such as having no backup.
+        subject: See ``Duty``.
+        evidence: What was seen of a proved duty, such as a row that came back or a line of the manager's log.
     """
 
     host: str
@@ -95,11 +68,48 @@ class HostDuty:
     cause: str = ""
     facts: tuple[str, ...] = ()
     risks: tuple[str, ...] = ()
+    _: KW_ONLY
+    kind: DutyKind
+    subject: str = ""
+    evidence: tuple[str, ...] = ()
+
+    @classmethod
+    def untested(cls, host: str, duty: Duty, reason: str = "", *, step: str = "") -> HostDuty:
+        """Return a duty that prevents a pass until it is proved."""
+        return cls(host, duty.label, reason=reason, step=step, kind=duty.kind, subject=duty.subject)
+
+    @classmethod
+    def untestable(cls, host: str, duty: Duty, reason: str) -> HostDuty:
+        """Return a duty that no step can test here, and that does not prevent a pass."""
+        return replace(cls.untested(host, duty, reason), is_testable=False)
+
+    @classmethod
+    def from_document(cls, document: Mapping[str, Any]) -> HostDuty:
+        """Read a stored duty. Earlier releases stored only its label."""
+        if "kind" in document:
+            return value_of(cls, document)
+        duty = Duty.from_label(document["duty"])
+        return value_of(cls, document, kind=duty.kind, subject=duty.subject)
+
+    def as_proved(self, reason: str, *evidence: str, label: str = "") -> HostDuty:
+        """Return this duty as proved. Without evidence it stays untested, because a lack of errors proves nothing."""
+        seen = tuple(filter(None, evidence))
+        if not seen:
+            return replace(self, state="untested", reason="no error occurred, but it was not seen to work")
+        return replace(self, state="proved", reason=reason, label=label, evidence=seen)
+
+    def as_failed(self, reason: str, *, label: str = "", cause: str = "") -> HostDuty:
+        return replace(self, state="failed", reason=reason, label=label, cause=as_cause(cause))
+
+    @property
+    def task(self) -> Duty:
+        """The duty that this cell is about."""
+        return Duty(self.kind, self.subject)
 
     @property
     def reads_archive(self) -> bool:
         """Whether its proof fetched WAL or a backup that another host had stored."""
-        return self.duty == RESTORES or self.label in (FROM_ARCHIVE, FROM_BACKUP)
+        return self.kind is DutyKind.RESTORE or self.label in (FROM_ARCHIVE, FROM_BACKUP)
 
     @property
     def is_decided(self) -> bool:
@@ -116,6 +126,13 @@ def is_tour_step(name: str) -> bool:
     return name.startswith(f"{TOUR}-")
 
 
+def groups_of(name: str) -> tuple[str, ...]:
+    """Return the names that stand for a failure together with others, in ``--only`` and ``--accept``."""
+    if name.startswith(_RECOVERY_STEPS):
+        return TOUR, RECOVERY
+    return (TOUR,) if is_tour_step(name) else ()
+
+
 def open_duties(coverage: Iterable[HostDuty]) -> list[HostDuty]:
     """Return the duties that the plan could test and did not. They prevent a pass."""
     return [
@@ -130,15 +147,15 @@ def unaccepted_entries(duties: Iterable[HostDuty], accepted: Sequence[str]) -> l
 
 def undecided_duties(planned: Iterable[HostDuty], results: Sequence[HostDuty]) -> list[HostDuty]:
     """Return the duties, planned or met during a step, on which its runs have no result."""
-    decided = {(duty.host, duty.duty) for duty in results if duty.is_decided}
-    return [duty for duty in (*planned, *results) if (duty.host, duty.duty) not in decided]
+    decided = {(duty.host, duty.task) for duty in results if duty.is_decided}
+    return [duty for duty in (*planned, *results) if (duty.host, duty.task) not in decided]
 
 
 def combined(duties: Iterable[HostDuty]) -> list[HostDuty]:
     """Return the worst result for each host's duty, in the order of their first mention."""
-    results: dict[tuple[str, str], list[HostDuty]] = {}
+    results: dict[tuple[str, Duty], list[HostDuty]] = {}
     for duty in duties:
-        results.setdefault((duty.host, duty.duty), []).append(duty)
+        results.setdefault((duty.host, duty.task), []).append(duty)
     return [max(same, key=_badness) for same in results.values()]
 
 

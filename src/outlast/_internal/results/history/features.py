@@ -7,11 +7,12 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final
 
+from outlast._internal.results.history.duties import ARCHIVES, Duty, DutyKind
+
 STILL_WORKS: Final = "still_works"
 """The name of the check that compares the features before and after the faults. Its limit has the same name."""
 ALREADY_BROKEN: Final = "already_broken"
 """A key in the evidence of the ``still_works`` check. It records whether a feature was broken before the faults."""
-ARCHIVES: Final = "archives"
 
 
 class FeatureKind(StrEnum):
@@ -32,6 +33,14 @@ class FeatureKind(StrEnum):
 
 
 SLOT_KINDS: Final = (FeatureKind.LOGICAL_SLOT, FeatureKind.PHYSICAL_SLOT)
+_MUST_WORK: Final = {
+    FeatureKind.SYNCHRONOUS: DutyKind.SYNCHRONOUS,
+    FeatureKind.READ_PORT: DutyKind.PORT,
+    FeatureKind.PORT: DutyKind.PORT,
+    FeatureKind.DATABASE: DutyKind.DATABASE,
+    FeatureKind.LOGIN: DutyKind.LOGIN,
+    FeatureKind.CONSUMER: DutyKind.CONSUMER,
+}
 
 
 def feature_name(kind: FeatureKind, subject: str) -> str:
@@ -51,11 +60,13 @@ def is_entry_name(name: str) -> bool:
     return name.partition("-")[0] in (FeatureKind.PORT, FeatureKind.DATABASE, FeatureKind.LOGIN)
 
 
-def duty_of(kind: FeatureKind, name: str) -> str:
+def duty_of(kind: FeatureKind, name: str) -> Duty:
     """Return a feature's duty in the matrix of hosts and duties."""
+    if kind is FeatureKind.ARCHIVING:
+        return ARCHIVES
     if kind in SLOT_KINDS:
-        return f"slot {name.removeprefix(feature_name(kind, ''))} carries on"
-    return ARCHIVES if kind is FeatureKind.ARCHIVING else f"{name.removeprefix('the ')} works"
+        return Duty(DutyKind.SLOT, name.removeprefix(feature_name(kind, "")))
+    return Duty(_MUST_WORK[kind], name.removeprefix("the "))
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,6 +90,7 @@ class FeatureState:
         is_required: Whether the user's files promise this broken feature, and no limit of the lab explains its state.
         lab_limit: What the lab lacks to use this broken port, database or login, or "".
         sources: For a named consumer, the node of each of its connections.
+        is_assumed: Whether the feature shows no error, but was not seen to work either. That proves no duty.
     """
 
     kind: FeatureKind
@@ -93,6 +105,7 @@ class FeatureState:
     is_required: bool = False
     lab_limit: str = ""
     sources: tuple[str, ...] = ()
+    is_assumed: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,9 +12,6 @@ A key of the form ``review.RULE`` means that the warnings of the review rule RUL
 """
 SERVER_REVIEW: Final = "server_review"
 """The key, in a run's notes and report, of what SQL checks found on the tested servers."""
-SERVES: Final = "serves"
-HANDS_OVER: Final = "hands over"
-"""The duties of any proxy or holder of an address. In the tour's matrix, the program's name precedes them."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -4,11 +4,12 @@ from dataclasses import replace
 from itertools import combinations
 
 import pytest
+from duty_cells import duty_cell
 
 from outlast._internal.results.history import coverage
-from outlast._internal.results.history.coverage import HostDuty
+from outlast._internal.results.history.duties import Duty
 
-OPEN = HostDuty("db1", "follows")
+OPEN = duty_cell("db1", "follows")
 PROVED = replace(OPEN, state="proved")
 WORST_FIRST = [
     replace(OPEN, state="failed", label="under db2"),
@@ -28,7 +29,7 @@ def test_the_worse_result_wins_in_either_order():
 
 
 def test_each_host_and_duty_keeps_its_own_result():
-    duties = [PROVED, replace(OPEN, host="db2"), replace(OPEN, duty="rejoins")]
+    duties = [PROVED, replace(OPEN, host="db2"), duty_cell("db1", "rejoins")]
     assert coverage.combined(duties) == duties
 
 
@@ -40,12 +41,12 @@ def test_only_an_untested_duty_that_is_testable_and_not_accepted_is_open():
     "duty", ["loss is survived", "haproxy serves", "haproxy hands over", "pgpool fails over"]
 )
 def test_a_duty_on_the_path_of_writes_risks_only_downtime(duty):
-    assert coverage.risks_only_downtime(duty)
+    assert Duty.from_label(duty).kind.risks_only_downtime
 
 
 @pytest.mark.parametrize("duty", ["takes over", "follows", "archives"])
 def test_other_duties_risk_more(duty):
-    assert not coverage.risks_only_downtime(duty)
+    assert not Duty.from_label(duty).kind.risks_only_downtime
 
 
 def test_a_step_is_known_by_its_name():

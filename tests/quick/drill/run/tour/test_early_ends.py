@@ -1,6 +1,7 @@
 """A step that ends early fails the duty under test, unless Outlast is at fault."""
 
 import pytest
+from duty_cells import duty_cell
 from toured_cluster import (
     TouredCluster,
     run_step,
@@ -8,7 +9,6 @@ from toured_cluster import (
 )
 
 from outlast._internal.base.errors import ClusterError
-from outlast._internal.results.history.coverage import HostDuty
 
 pytestmark = pytest.mark.usefixtures("virtual_clock")
 
@@ -43,7 +43,7 @@ async def test_a_cluster_that_ends_the_step_fails_the_duty_under_test(event, del
 
 
 async def test_a_failed_feature_does_not_account_for_an_early_end():
-    cluster = TouredCluster(read_only={"db3"}, features=[HostDuty("db2", "archives", "failed", "no mount")])
+    cluster = TouredCluster(read_only={"db3"}, features=[duty_cell("db2", "archives", "failed", "no mount")])
     assert set((await takeover(cluster, primary="db2")).failed) == {"db2 archives", "db3 takes over"}
 
 

@@ -15,7 +15,8 @@ from outlast._internal.drill.run.tour.proofs import StepProofs
 from outlast._internal.lab.interfaces.base import Killable
 from outlast._internal.lab.interfaces.registry import is_external
 from outlast._internal.lab.interfaces.tour import StartsServices
-from outlast._internal.results.history.coverage import HostDuty, fails_over, hands_over, serves
+from outlast._internal.results.history.coverage import HostDuty
+from outlast._internal.results.history.duties import fails_over, hands_over, serves
 
 _ELECTION_S: Final = 8.0
 """How long an instance that is left alone needs to elect itself."""
@@ -39,7 +40,7 @@ async def make_leader(proofs: StepProofs, carrier: WriteCarrier, host: str) -> N
     likely = next(other for other in (*holders, *carrier.hosts) if other != primary)
     if proofs.step.is_cautious:
         reason = f"{host} is sure to lead only after several other instances were down together"
-        proofs.record(HostDuty(host, fails_over(carrier.program), reason=reason, is_testable=False))
+        proofs.record(HostDuty.untestable(host, fails_over(carrier.program), reason))
     elif likely != host:
         await _Instances(proofs, carrier, primary).elect(host)
 
@@ -89,7 +90,9 @@ class _Instances:
                     reason = (
                         f"the clients wrote through {joined(running)} while {program} on {other} stayed down"
                     )
-                    proofs.prove(other, hands_over(program), reason, downtime_s=downtime_s)
+                    proofs.prove(
+                        other, hands_over(program), reason, proofs.waits.latest_commit, downtime_s=downtime_s
+                    )
                 await proofs.prove_path(self._primary, since_ns, stopped)
                 await proofs.waits.until_steady()
             await self._start_again()
@@ -102,16 +105,13 @@ class _Instances:
         while left := [host for host in left if host != holder]:
             holder = await self._hand_over(holder, left)
         await self._start_again()
-        if holder in await self._holders():
+        holders = await self._holders()
+        if holder in holders:
             await self._hand_over(holder, [host for host in self._carrier.hosts if host != holder])
             await self._start_again()
         else:
-            proofs.prove(
-                holder,
-                hands_over(program),
-                f"{holder} gave the address up when another host came back",
-                "by preemption",
-            )
+            reason = f"{holder} gave the address up when another host came back"
+            proofs.prove(holder, hands_over(program), reason, self._holding(holders), label="by preemption")
 
     async def stop_each_holder(self) -> None:
         """Move the address with one instance down at a time."""
@@ -136,8 +136,15 @@ class _Instances:
             self._proofs.fail(host, hands_over(self._carrier.mover), reason)
         if len(holders) != 1:
             raise StepEndedError(f"{self._carrier.address} does not have exactly one holder")
+        if await self._proofs.waits.downtime_s(now_ns()) is None:
+            await self._fail_to_serve(holders[0], f"{self._carrier.address} on {holders[0]}")
+            raise StepEndedError("the clients cannot write")
         await self._proofs.prove_path(self._primary, now_ns())
         return holders[0]
+
+    def _holding(self, holders: Sequence[str]) -> str:
+        """Return the evidence of where the address is."""
+        return f"{self._carrier.address} is on {joined(holders) if holders else 'no host'}"
 
     async def _hand_over(self, holder: str, others: Sequence[str]) -> str:
         """Stop the program on the holder of the address. Return the host that has the address then, or should."""
@@ -156,7 +163,7 @@ class _Instances:
                 await self._note_kept_address(holder, program, has_clients=downtime_s is not None)
                 continue
             reason = f"{holder} gave up {carrier.address} when its {program} stopped"
-            proofs.prove(holder, hands_over(program), reason, downtime_s=downtime_s)
+            proofs.prove(holder, hands_over(program), reason, self._holding(holders), downtime_s=downtime_s)
             successor = next(iter(holders), others[0])
             await self._judge(successor, holders, since_ns, has_clients=downtime_s is not None)
             if not proofs.step.is_cautious:
@@ -167,7 +174,7 @@ class _Instances:
     async def _note_kept_address(self, holder: str, program: str, *, has_clients: bool) -> None:
         if has_clients and await self._runs(holder, program):
             reason = f"a script on {holder} starts {program} again, so it cannot be left down"
-            self._proofs.record(HostDuty(holder, hands_over(program), reason=reason, is_testable=False))
+            self._proofs.record(HostDuty.untestable(holder, hands_over(program), reason))
         else:
             reason = f"{holder} kept {self._carrier.address} while its {program} stayed down"
             await self._proofs.find_stuck_hop()
@@ -217,7 +224,7 @@ class _Instances:
         proofs, carrier = self._proofs, self._carrier
         if not proofs.step.is_cautious:
             return
-        seen = {(duty.host, duty.duty) for duty in proofs.duties}
+        seen = {(duty.host, duty.task) for duty in proofs.duties}
         duties = [serves(carrier.program), hands_over(carrier.program)]
         if carrier.address:
             duties += [
@@ -227,7 +234,7 @@ class _Instances:
             for duty in duties:
                 if (host, duty) not in seen:
                     reason = f"to test this on {host}, several instances would have to be down at once"
-                    proofs.record(HostDuty(host, duty, reason=reason, is_testable=False))
+                    proofs.record(HostDuty.untestable(host, duty, reason))
 
     async def _holders(self) -> list[str]:
         holders = await self._proofs.holders_of(self._carrier.address)

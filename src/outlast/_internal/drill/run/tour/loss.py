@@ -14,7 +14,8 @@ from outlast._internal.drill.run.tour.rejoin import prove_return
 from outlast._internal.drill.run.tour.steering import settle
 from outlast._internal.drill.run.tour.takeover import prove_new_primary, rule_out_slow_switchover
 from outlast._internal.lab.interfaces.base import ClusterView
-from outlast._internal.results.history.coverage import LOSS_SURVIVED, WHOLE_CLUSTER, survives_loss_of
+from outlast._internal.results.history.coverage import WHOLE_CLUSTER
+from outlast._internal.results.history.duties import LOSS_SURVIVED, Duty, survives_loss_of
 
 
 async def prove_loss(proofs: StepProofs) -> None:
@@ -35,11 +36,12 @@ async def prove_loss(proofs: StepProofs) -> None:
     elif trouble := await _trouble_without(proofs, hosts, before, since_ns):
         proofs.fail(host, duty, f"without {joined(hosts)}, {trouble}")
     else:
-        proofs.prove(host, duty, f"the cluster worked without {joined(hosts)}", downtime_s=downtime_s)
+        reason = f"the cluster worked without {joined(hosts)}"
+        proofs.prove(host, duty, reason, proofs.waits.latest_commit, downtime_s=downtime_s)
     await prove_return(proofs, fault, await proofs.primary(), None, has_clients=downtime_s is not None)
 
 
-def _duty_without(hosts: Sequence[str]) -> tuple[str, str]:
+def _duty_without(hosts: Sequence[str]) -> tuple[str, Duty]:
     """Return who has the duty to survive the loss of some hosts, and that duty."""
     if len(hosts) == 1:
         return hosts[0], LOSS_SURVIVED

@@ -14,18 +14,19 @@ from outlast._internal.drill.run.blame import telling_error
 from outlast._internal.drill.run.cluster_subject import ClusterSubject
 from outlast._internal.drill.run.tour.endings import StepEndedError, StepHinderedError, StepOverloadedError
 from outlast._internal.drill.run.tour.faults import TourFaults
+from outlast._internal.drill.run.tour.replay import ReplayProbe
 from outlast._internal.drill.run.tour.waits import StepWaits
 from outlast._internal.lab.interfaces.base import ClusterView
 from outlast._internal.lab.interfaces.hooks import FailsBack
 from outlast._internal.lab.interfaces.recovery import RecoversData, Recovery
 from outlast._internal.lab.interfaces.tour import HasRunbook, HasVirtualAddresses, WritesMarkers
-from outlast._internal.results.history.coverage import (
+from outlast._internal.results.history.coverage import HostDuty
+from outlast._internal.results.history.duties import (
     CATCHES_UP,
     FOLLOWS,
     REBUILT,
     TAKES_OVER,
-    HostDuty,
-    as_cause,
+    Duty,
     hands_over,
     serves,
 )
@@ -75,25 +76,34 @@ class StepProofs:
     def note_advanced_slots(self, position: str) -> None:
         self._subject.feature_watch.note_advanced_slots(position)
 
-    def begin(self, host: str, duty: str) -> None:
+    def begin(self, host: str, duty: Duty) -> None:
         """Name the duty that the step tests from now on."""
-        self.under_test = HostDuty(host, duty)
+        self.under_test = HostDuty.untested(host, duty)
 
     def record(self, duty: HostDuty) -> None:
         self.duties.append(replace(duty, step=self._subject.prepared.drill.name))
         if duty.state == "failed":
             self._subject.request.say(duty.reason)
-            self.has_culprit |= duty.duty in (CATCHES_UP, REBUILT)
+            self.has_culprit |= duty.task in (CATCHES_UP, REBUILT)
 
     def prove(
-        self, host: str, duty: str, reason: str, label: str = "", downtime_s: float | None = None
+        self,
+        host: str,
+        duty: Duty,
+        reason: str,
+        evidence: str,
+        *,
+        label: str = "",
+        downtime_s: float | None = None,
     ) -> None:
-        self.record(HostDuty(host, duty, "proved", reason, label, downtime_s))
+        """Record a duty with what a probe saw of it. Without that evidence, it stays untested."""
+        proved = HostDuty.untested(host, duty).as_proved(reason, evidence, label=label)
+        self.record(replace(proved, downtime_s=downtime_s))
 
-    def fail(self, host: str, duty: str, reason: str, label: str = "", *, cause: str = "") -> None:
+    def fail(self, host: str, duty: Duty, reason: str, label: str = "", *, cause: str = "") -> None:
         """Record a failure. `cause` is a clause in the failing program's own words, if they settle why."""
         reason = f"{reason}: {cause}" if cause else reason
-        self.record(HostDuty(host, duty, "failed", reason, label, cause=as_cause(cause)))
+        self.record(HostDuty.untested(host, duty).as_failed(reason, label=label, cause=cause))
         self.has_culprit = True
         if self.waits.are_clients_down:
             self._withdraw_entry_proofs()
@@ -102,7 +112,7 @@ class StepProofs:
         """Take back what the step has proved about the ports, databases and logins that the clients depend on."""
         withdrawn = self._subject.feature_watch.note_blocked_writes()
         self.duties[:] = [
-            duty for duty in self.duties if duty.state != "proved" or duty.duty not in withdrawn
+            duty for duty in self.duties if duty.state != "proved" or duty.task not in withdrawn
         ]
 
     def excuse(self, duty: HostDuty | None, error: StepOverloadedError) -> None:
@@ -112,7 +122,7 @@ class StepProofs:
             self.record(replace(duty, reason=error.message))
 
     async def fail_with_log(
-        self, host: str, duty: str, reason: str, since_ns: int, label: str = "", program: str = ""
+        self, host: str, duty: Duty, reason: str, since_ns: int, label: str = "", program: str = ""
     ) -> None:
         """Record a failure, with the error that ``with_log`` finds."""
         reason = await self.with_log(host, reason, since_ns, program, of_election=duty == TAKES_OVER)
@@ -168,12 +178,12 @@ class StepProofs:
                 hosts = list(await self.holders_of(carrier.address))
             if len(hosts) == 1:
                 reason = f"{carrier.program} on {hosts[0]} carried writes to {primary}"
-                self.prove(hosts[0], serves(carrier.program), reason)
+                self.prove(hosts[0], serves(carrier.program), reason, self.waits.latest_commit)
         features = self._subject.feature_watch
         for duty in await features.duties(self.cluster, self.faults.records, since_ns, self.limit_s):
             self.record(duty)
 
-    async def blame_path(self, host: str, duty: str, reason: str, primary: str) -> None:
+    async def blame_path(self, host: str, duty: Duty, reason: str, primary: str) -> None:
         """Record that the clients cannot write: as a failure of the proxy that is stuck, or else of ``host``."""
         hop = await self.find_stuck_hop()
         if hop:
@@ -188,14 +198,16 @@ class StepProofs:
             return  # the standby that did not follow has the blame
         self.fail(host, duty, reason, "" if host == primary else f"under {primary}")
 
-    async def replay_trouble(self, node: str, marker: int) -> str | None:
-        """Return why a node is not a healthy standby that has a marker, or None."""
-        view = await self.cluster.view()
-        if node in view.primaries:
-            return "it runs as a second primary"
-        if not view.node(node).healthy:
-            return f'its state is "{view.node(node).state}"'
-        return None if await self.markers.is_on(node, marker) else "it does not replay new writes"
+    async def start_replay(self, node: str, primary: str) -> ReplayProbe:
+        """Commit a marker on the primary, and return the probe that looks for it on a node."""
+        return ReplayProbe(self.cluster, self.markers, node, primary, await self.markers.write(primary))
+
+    async def promotion_evidence(self, node: str) -> str:
+        """Return what shows that a node is the primary, or ""."""
+        view = await self.view_with_primary()
+        if view.primary != node:
+            return ""
+        return f"{node} runs as the primary, on timeline {view.node(node).timeline}"
 
     async def prove_followers(self, primary: str, down: Collection[str], since_ns: int) -> bool:
         """Prove that each running standby replays a new write of the primary, and return whether all do."""
@@ -205,22 +217,26 @@ class StepProofs:
         return not self.has_timed_out
 
     async def _prove_follower(self, node: str, primary: str, marker: int, since_ns: int) -> None:
+        replay = ReplayProbe(self.cluster, self.markers, node, primary, marker)
+
         async def follow_trouble() -> str | None:
-            return await self.replay_trouble(node, marker) or await self._proxy_trouble([node])
+            return await replay.trouble() or await self._proxy_trouble([node])
 
         try:
             trouble = await self.waits.recovery_trouble(follow_trouble, self.recovery_s)
             if trouble:
                 await self.rule_out_failover_by_overload(primary, since_ns)
         except StepOverloadedError as error:
-            self.excuse(HostDuty(node, FOLLOWS), error)
+            self.excuse(HostDuty.untested(node, FOLLOWS), error)
             return
         if trouble:
             reason = f"{node} did not follow {primary} within {self.recovery_s:g} s: {trouble}"
             await self.fail_with_log(node, FOLLOWS, reason, since_ns, f"under {primary}")
             self.has_timed_out = True
         else:
-            self.prove(node, FOLLOWS, f"{node} replayed a write of the new primary {primary}")
+            self.prove(
+                node, FOLLOWS, f"{node} replayed a write of the new primary {primary}", replay.evidence
+            )
 
     async def _proxy_trouble(self, nodes: Collection[str]) -> str | None:
         detached = await self.runbook.detached(set(nodes) - set(self.detached)) if self.runbook else ()

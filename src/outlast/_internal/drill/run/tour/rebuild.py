@@ -5,16 +5,19 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator
 from dataclasses import replace
+from typing import NoReturn
 
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.errors import ClusterError, UnavailableError
 from outlast._internal.drill.run.injections import OpenInjection
 from outlast._internal.drill.run.tour.endings import StepEndedError, StepHinderedError
 from outlast._internal.drill.run.tour.proofs import StepProofs
+from outlast._internal.drill.run.tour.replay import ReplayProbe
 from outlast._internal.drill.run.tour.steering import settle
 from outlast._internal.drill.run.tour.takeover import make_primary
-from outlast._internal.lab.interfaces.recovery import Absence
-from outlast._internal.results.history.coverage import CATCHES_UP, REBUILT, HostDuty, as_cause
+from outlast._internal.lab.interfaces.recovery import Absence, UsedMethod
+from outlast._internal.results.history.coverage import HostDuty
+from outlast._internal.results.history.duties import CATCHES_UP, REBUILT
 
 
 async def prove_rebuild(proofs: StepProofs) -> None:
@@ -37,7 +40,7 @@ async def prove_rebuild(proofs: StepProofs) -> None:
             await proofs.faults.heal(stop)
             await _prove_catch_up(proofs, absence, node, primary)
         else:
-            untested = HostDuty(node, CATCHES_UP, reason=absence.obstacle, is_testable=False)
+            untested = HostDuty.untestable(node, CATCHES_UP, absence.obstacle)
             proofs.record(_with_facts(untested, absence))
         if has_backup:
             if absence.way_back:
@@ -64,7 +67,7 @@ async def _back_up_for(proofs: StepProofs, node: str, primary: str) -> bool:
         await proofs.recovery.back_up(primary)
     except UnavailableError as error:
         reason = f"its method needs a backup, but {error.message}"
-        proofs.record(HostDuty(node, REBUILT, reason=reason, is_testable=False))
+        proofs.record(HostDuty.untestable(node, REBUILT, reason))
     except ClusterError as error:
         proofs.waits.rule_out_slow_copy(error.message, since_ns)
         proofs.fail(node, REBUILT, f"{node} needs a backup to be rebuilt from", cause=error.message)
@@ -94,15 +97,18 @@ async def _stay_away(proofs: StepProofs, absence: Absence) -> None:
 
 async def _prove_catch_up(proofs: StepProofs, absence: Absence, node: str, primary: str) -> None:
     since_ns = now_ns()
-    duty = HostDuty(node, CATCHES_UP, "proved", label=absence.way_back)
-    if trouble := await _follow_trouble(proofs, node, primary):
+    duty = HostDuty.untested(node, CATCHES_UP)
+    replay = await proofs.start_replay(node, primary)
+    if trouble := await _follow_trouble(proofs, replay):
         reason = f"after a long absence, {node} did not catch up {absence.way_back}: {trouble}"
         reason = await proofs.with_log(node, reason, since_ns)
-        duty = replace(duty, state="failed", reason=reason, cause=await absence.fetch_trouble())
+        duty = duty.as_failed(reason, label=absence.way_back, cause=await absence.fetch_trouble())
+    elif await absence.was_copied_again():
+        reason = f"{node} came back with a new copy of the data, so it did not have to catch up"
+        duty = HostDuty.untestable(node, CATCHES_UP, reason)
     else:
-        duty = replace(
-            duty, reason=f"after a long absence, {node} caught up {absence.way_back}, and streamed again"
-        )
+        reason = f"after a long absence, {node} caught up {absence.way_back}, and streamed again"
+        duty = duty.as_proved(reason, replay.evidence, label=absence.way_back)
     proofs.record(_with_facts(duty, absence))
 
 
@@ -112,41 +118,59 @@ def _with_facts(duty: HostDuty, absence: Absence) -> HostDuty:
 
 
 async def _prove_rebuilt(proofs: StepProofs, stop: OpenInjection, node: str, primary: str) -> None:
-    since_ns, refusal = now_ns(), ""
+    since_ns = now_ns()
     try:
         await proofs.recovery.rebuild(node, primary)
     except UnavailableError as error:
-        proofs.record(HostDuty(node, REBUILT, reason=error.message, is_testable=False))
+        proofs.record(HostDuty.untestable(node, REBUILT, error.message))
         return
     except ClusterError as error:
         proofs.waits.rule_out_slow_copy(error.message, since_ns)
-        refusal = error.message
-    else:
-        await proofs.faults.heal(stop)
-    trouble = refusal or await _follow_trouble(proofs, node, primary)
+        method = await proofs.recovery.rebuilt_by(node)
+        reason = _not_rebuilt(node, method, error.message)
+        _end_without(proofs, node, reason, replace(method, trouble=method.trouble or error.message))
+    await proofs.faults.heal(stop)
+    replay = await proofs.start_replay(node, primary)
+    trouble = await _follow_trouble(proofs, replay)
     if not trouble and proofs.runbook:
         await proofs.runbook.set_attached([node], on=True)
     trouble = trouble or await proofs.health_trouble()
-    method = proofs.recovery.rebuilt_by(node)
+    method = await proofs.recovery.rebuilt_by(node)
     if trouble:
-        reason = f"{node} lost its data directory, and {method.description} did not bring it back: {trouble}"
-        if not refusal:
-            reason = await proofs.with_log(node, reason, since_ns)
-        cause = as_cause(method.trouble or refusal)
-        proofs.record(HostDuty(node, REBUILT, "failed", reason, method.label, cause=cause))
-        proofs.has_timed_out = True
-        raise StepEndedError(f"{node} was not rebuilt")
+        reason = await proofs.with_log(node, _not_rebuilt(node, method, trouble), since_ns)
+        _end_without(proofs, node, reason, method)
+    _judge_method(proofs, method, replay)
+
+
+def _not_rebuilt(node: str, method: UsedMethod, trouble: str) -> str:
+    return f"{node} lost its data directory, and {method.description} did not bring it back: {trouble}"
+
+
+def _end_without(proofs: StepProofs, node: str, reason: str, method: UsedMethod) -> NoReturn:
+    """Fail the duty of a node that did not come back, and end the step."""
+    duty = HostDuty.untested(node, REBUILT)
+    proofs.record(duty.as_failed(reason, label=method.label, cause=method.trouble))
+    proofs.has_timed_out = True
+    raise StepEndedError(f"{node} was not rebuilt")
+
+
+def _judge_method(proofs: StepProofs, method: UsedMethod, replay: ReplayProbe) -> None:
+    """Decide the duty of a node that is back. It counts only if the method that was seen to work is the right one."""
+    node = replay.node
+    duty = HostDuty.untested(node, REBUILT)
     if method.is_needless_fallback:
         proofs.fail(node, REBUILT, f"{node} silently fell back to {method.description}", cause=method.trouble)
-        return
-    reason = f"{node} lost its data directory, and streamed again after {method.description}"
-    risks = (method.risk,) if method.risk else ()
-    proofs.record(HostDuty(node, REBUILT, "proved", reason, method.label, risks=risks))
+    elif method.doubt:
+        proofs.record(replace(duty, reason=f"{node} streamed again, but {method.doubt}"))
+    else:
+        reason = f"{node} lost its data directory, and streamed again after {method.description}"
+        proved = duty.as_proved(reason, replay.evidence, *method.evidence, label=method.label)
+        proofs.record(replace(proved, risks=(method.risk,) if method.risk else ()))
 
 
-async def _follow_trouble(proofs: StepProofs, node: str, primary: str) -> str | None:
-    since_ns, marker = now_ns(), await proofs.markers.write(primary)
-    trouble = await proofs.waits.copy_trouble(lambda: proofs.replay_trouble(node, marker), proofs.recovery_s)
+async def _follow_trouble(proofs: StepProofs, replay: ReplayProbe) -> str | None:
+    since_ns = now_ns()
+    trouble = await proofs.waits.copy_trouble(replay.trouble, proofs.recovery_s)
     if trouble:
-        await proofs.rule_out_failover_by_overload(primary, since_ns)
+        await proofs.rule_out_failover_by_overload(replay.primary, since_ns)
     return trouble

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.errors import ClusterError
@@ -11,7 +12,8 @@ from outlast._internal.drill.run.tour.endings import StepEndedError
 from outlast._internal.drill.run.tour.proofs import StepProofs
 from outlast._internal.lab.interfaces.base import OperatedByHand
 from outlast._internal.lab.interfaces.hooks import LeavesNodesDown
-from outlast._internal.results.history.coverage import BY_OPERATOR, REJOINS, HostDuty
+from outlast._internal.results.history.coverage import BY_OPERATOR, HostDuty
+from outlast._internal.results.history.duties import REJOINS
 
 
 async def prove_return(
@@ -42,8 +44,10 @@ async def prove_return(
         if trouble:
             reason = f"the cluster was not healthy after {duty.host} came back: {trouble}"
             proofs.fail(duty.host, REJOINS, reason)
-        else:
+        elif duty.host in proofs.nodes:
             proofs.record(duty)
+        else:
+            await _prove_programs_run(proofs, duty.host)
     if proofs.has_timed_out:
         raise StepEndedError("the cluster is not healthy")
     if await proofs.survives_failback(proofs.moved_ns, None if has_clients else proofs.step.settle_s):
@@ -55,6 +59,28 @@ async def prove_return(
     raise StepEndedError("the clients cannot write")
 
 
+async def _prove_programs_run(proofs: StepProofs, host: str) -> None:
+    """Prove the return of a host without a database, such as a member of the DCS or a proxy."""
+    evidence = ""
+
+    async def trouble() -> str | None:
+        nonlocal evidence
+        view = await proofs.cluster.view()
+        member = next((member for member in view.nodes if member.name == host), None)
+        if member and not member.healthy:
+            return f'its state is "{member.state}"'
+        if member:
+            evidence = f'the state of {host} is "{member.state}"'
+        return None
+
+    if state := await proofs.waits.recovery_trouble(trouble, proofs.recovery_s):
+        proofs.fail(host, REJOINS, f"{host} did not start its programs when it booted: {state}")
+    elif evidence:
+        proofs.prove(host, REJOINS, f"{host} started its programs when it booted", evidence)
+    else:
+        proofs.record(HostDuty.untestable(host, REJOINS, f"Outlast cannot see the programs of {host}"))
+
+
 async def _is_left_to_operator(proofs: StepProofs, hosts: Sequence[str]) -> bool:
     """Return whether a node stays down by design, on a cluster where Outlast may not act as the operator."""
     if proofs.runbook or not isinstance(proofs.cluster, LeavesNodesDown):
@@ -62,26 +88,27 @@ async def _is_left_to_operator(proofs: StepProofs, hosts: Sequence[str]) -> bool
     waiting = [host for host in hosts if await proofs.cluster.awaits_operator(host)]
     for host in waiting:
         reason = f"only your operator may bring {host} back"
-        proofs.record(HostDuty(host, REJOINS, reason=reason, is_testable=False))
+        proofs.record(HostDuty.untestable(host, REJOINS, reason))
     return bool(waiting)
 
 
 async def _rejoin(proofs: StepProofs, host: str, primary: str, *, has_diverged: bool) -> HostDuty | None:
     """Wait until a host's server replays a new write. Return what that proves, or None after recording a failure."""
     cluster, since_ns = proofs.cluster, now_ns()
+    duty = HostDuty.untested(host, REJOINS)
     if host not in proofs.nodes:
-        return HostDuty(host, REJOINS, "proved", f"{host} started its programs when it booted")
+        return duty
     proofs.begin(host, REJOINS)
     label = BY_OPERATOR if isinstance(cluster, OperatedByHand) else ""
     trouble = None
+    evidence = ""
     if isinstance(cluster, LeavesNodesDown) and await cluster.awaits_operator(host):
         label = BY_OPERATOR
         trouble = await _rebuild(proofs, host, primary)
     if not trouble:
-        marker = await proofs.markers.write(primary)
-        trouble = await proofs.waits.recovery_trouble(
-            lambda: proofs.replay_trouble(host, marker), proofs.recovery_s, needs_all_hosts=True
-        )
+        replay = await proofs.start_replay(host, primary)
+        trouble = await proofs.waits.recovery_trouble(replay.trouble, proofs.recovery_s, needs_all_hosts=True)
+        evidence = replay.evidence
     how = "after it had diverged" if has_diverged else "after it was away"
     if trouble:
         await proofs.rule_out_failover_by_overload(primary, since_ns)
@@ -96,11 +123,11 @@ async def _rejoin(proofs: StepProofs, host: str, primary: str, *, has_diverged: 
         if proofs.step.divergence_obstacle:
             reason = f"{host} came back, but was not made to diverge: {proofs.step.divergence_obstacle}"
         is_due = proofs.step.kind == "takeover" and proofs.step.diverges
-        return HostDuty(host, REJOINS, reason=reason, is_testable=is_due)
+        return replace(duty, reason=reason, is_testable=is_due)
     reason = f"{host} replayed a new write of {primary} {how}"
     if label:
         reason += "; rejoining is an operator's job here, so Outlast did it"
-    return HostDuty(host, REJOINS, "proved", reason, label)
+    return duty.as_proved(reason, evidence, label=label)
 
 
 async def _rebuild(proofs: StepProofs, node: str, primary: str) -> str | None:

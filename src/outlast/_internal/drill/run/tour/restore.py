@@ -14,7 +14,8 @@ from outlast._internal.drill.run.tour.takeover import fail_over
 from outlast._internal.lab.interfaces.recovery import UsedMethod
 from outlast._internal.results.checkers.base import Verdict
 from outlast._internal.results.checkers.durability.restorable import Restorable
-from outlast._internal.results.history.coverage import NO_BACKUP, RESTORES, WHOLE_CLUSTER, HostDuty, as_cause
+from outlast._internal.results.history.coverage import NO_BACKUP, WHOLE_CLUSTER, HostDuty
+from outlast._internal.results.history.duties import RESTORES
 from outlast._internal.results.history.history import History, RestoredRead
 
 _NO_FORECAST: Final = "The time that a restore takes in this small lab predicts nothing about production."
@@ -34,17 +35,17 @@ class _TriedRestore:
         finding = Restorable().check(replace(history, restored=self.read), 0)
         when = " before a failover" if self.has_failover else ""
         reason = f"{self.backup.description} took a backup{when}; {finding.summary}"
-        duty = HostDuty(WHOLE_CLUSTER, RESTORES, reason=reason)
+        duty = HostDuty.untested(WHOLE_CLUSTER, RESTORES, reason)
         if finding.verdict is Verdict.FAIL:
-            return replace(duty, state="failed", cause=as_cause(self.read.trouble))
+            return duty.as_failed(reason, cause=self.read.trouble)
         if finding.verdict is not Verdict.PASS:
             return duty
         if self.backup.doubt:
             return replace(duty, reason=self.backup.doubt)
         risks = tuple(filter(None, [self.backup.risk, self.later_risk]))
-        return replace(
-            duty, state="proved", label=self.backup.label, facts=(_NO_FORECAST, _NO_RETENTION), risks=risks
-        )
+        seen = [evidence.message for evidence in finding.evidence]
+        proved = duty.as_proved(reason, *seen, finding.summary, label=self.backup.label)
+        return replace(proved, facts=(_NO_FORECAST, _NO_RETENTION), risks=risks)
 
 
 async def prove_restore(proofs: StepProofs) -> None:
@@ -56,7 +57,8 @@ async def prove_restore(proofs: StepProofs) -> None:
         backup = await recovery.back_up(primary)
         await recovery.let_time_pass(primary)
     except UnavailableError as error:
-        proofs.record(HostDuty(WHOLE_CLUSTER, RESTORES, reason=error.message, is_testable=False))
+        proofs.record(HostDuty.untestable(WHOLE_CLUSTER, RESTORES, error.message))
+        await _wait_for_commit(proofs)
         await proofs.prove_path(primary, now_ns())
         return
     except ClusterError as error:

@@ -11,7 +11,7 @@ from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.drill.run.injections import OpenInjection
 from outlast._internal.drill.run.tour.endings import StepEndedError, StepHinderedError
 from outlast._internal.drill.run.tour.proofs import StepProofs
-from outlast._internal.results.history.coverage import TAKES_OVER
+from outlast._internal.results.history.duties import TAKES_OVER
 
 _ARRIVAL_S: Final = 3.0
 _DETACH_S: Final = 0.5

@@ -11,13 +11,8 @@ from outlast._internal.drill.run.tour.handover import make_leader, restart_lone_
 from outlast._internal.drill.run.tour.proofs import StepProofs
 from outlast._internal.drill.run.tour.rejoin import prove_return
 from outlast._internal.drill.run.tour.steering import LostPrimary, lose_primary, make_synchronous, settle
-from outlast._internal.results.history.coverage import (
-    BY_OPERATOR,
-    LOSS_SURVIVED,
-    TAKES_OVER,
-    HostDuty,
-    fails_over,
-)
+from outlast._internal.results.history.coverage import BY_OPERATOR, HostDuty
+from outlast._internal.results.history.duties import LOSS_SURVIVED, TAKES_OVER, fails_over
 
 
 async def make_primary(proofs: StepProofs, node: str) -> None:
@@ -45,11 +40,12 @@ async def prove_takeover(proofs: StepProofs) -> None:
         return
     if proofs.step.move == "loss":
         reason = f"the manager prefers {elected}, and Outlast cannot ask it for a switchover"
-        proofs.record(HostDuty(successor, TAKES_OVER, reason=reason, is_testable=False))
+        proofs.record(HostDuty.untestable(successor, TAKES_OVER, reason))
         return
     downtime_s = await switch_over(proofs, elected, successor)
     reason = f"the manager elected {elected}, so {successor} took over in a switchover"
-    proofs.prove(successor, TAKES_OVER, reason, "by switchover", downtime_s)
+    promotion = await proofs.promotion_evidence(successor)
+    proofs.prove(successor, TAKES_OVER, reason, promotion, label="by switchover", downtime_s=downtime_s)
 
 
 async def switch_over(proofs: StepProofs, primary: str, node: str) -> float:
@@ -120,7 +116,9 @@ async def _judge_leader(proofs: StepProofs, trouble: str | None, since_ns: int) 
                     program=carrier.program,
                 )
             else:
-                proofs.prove(host, fails_over(carrier.program), reason)
+                promotion = await proofs.promotion_evidence(await proofs.primary())
+                evidence = promotion and f"{promotion}, and {host} holds {carrier.address}"
+                proofs.prove(host, fails_over(carrier.program), reason, evidence)
 
 
 async def fail_over(proofs: StepProofs, primary: str, successor: str) -> LostPrimary:
@@ -147,9 +145,12 @@ async def fail_over(proofs: StepProofs, primary: str, successor: str) -> LostPri
         await _judge_leader(proofs, f"it passed {successor} over", lost.at_ns)
     label = BY_OPERATOR if proofs.step.has_no_manager else ""
     how = "was promoted by the simulated operator" if label else "took over by itself"
-    proofs.prove(elected, TAKES_OVER, f"{elected} {how} when {primary} was lost", label, downtime_s)
+    reason, promotion = f"{elected} {how} when {primary} was lost", await proofs.promotion_evidence(elected)
+    proofs.prove(elected, TAKES_OVER, reason, promotion, label=label, downtime_s=downtime_s)
     if downtime_s is not None:
-        proofs.prove(primary, LOSS_SURVIVED, f"the cluster worked without {primary}")
+        proofs.prove(
+            primary, LOSS_SURVIVED, f"the cluster worked without {primary}", proofs.waits.latest_commit
+        )
     # A successor that was passed over is ahead of the new primary, so it need not be able to follow.
     down = [primary, successor] if is_passed_over else [primary]
     await prove_new_primary(proofs, elected, down, lost.at_ns, has_clients=downtime_s is not None)

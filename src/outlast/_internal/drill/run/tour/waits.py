@@ -54,14 +54,17 @@ class StepWaits:
 
     Attributes:
         are_clients_down: Whether the latest wait for the clients' writes timed out.
+        latest_commit: The evidence that the latest such wait ended with, or "" if it timed out.
     """
 
     def __init__(self, subject: ClusterSubject, faults: TourFaults, limit_s: float) -> None:
         self._cluster = subject.cluster
         self._watch = subject.watch
+        self._load = subject.load
         self._faults = faults
         self._limit_s = limit_s
         self.are_clients_down = False
+        self.latest_commit = ""
         self._clients = ClientRecovery(
             subject.load, subject.prepared.checkers, limit_s, subject.watch, is_requested=True
         )
@@ -149,6 +152,7 @@ class StepWaits:
 
         The timeout counts from ``since_ns``. By default, it is the limit on downtime.
         """
+        self.latest_commit = ""
         wanted_ns = now_ns()
         from_ns = since_ns
         wait_s = self._limit_s if timeout_s is None else timeout_s
@@ -156,6 +160,7 @@ class StepWaits:
             shift_ns = int((wait_s - self._limit_s) * NS_PER_S)
             if await self._clients.wait(wanted_ns, from_ns + shift_ns, self._faults.records):
                 self.are_clients_down = False
+                self.latest_commit = self._describe_commit(wanted_ns)
                 return round(seconds_between(since_ns, now_ns()), 1)
             await asyncio.sleep(TICK_S)  # the monitor records a stall at its next tick
             wait_s = self._stalled_s(from_ns)
@@ -164,6 +169,13 @@ class StepWaits:
                 return None
             from_ns = now_ns()
         raise StepOverloadedError(f"{TOO_BUSY} (Outlast kept stalling): the clients did not write")
+
+    def _describe_commit(self, since_ns: int) -> str:
+        """Return the evidence that the clients have committed since then, or ""."""
+        at_ns = max(self._load.last_acks().values(), default=0)
+        if at_ns < since_ns:
+            return ""
+        return f"a client's commit was acknowledged {seconds_between(self._faults.start_ns, at_ns):.1f} s into the run"
 
     def rule_out_overload(self, event: str, since_ns: int) -> None:
         """Raise StepOverloadedError if the delays since then explain that the manager gave up on a sound node."""

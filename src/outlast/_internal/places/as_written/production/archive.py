@@ -18,7 +18,7 @@ from outlast._internal.places.as_written.production.settings import (
     script_code,
     server_settings,
 )
-from outlast._internal.results.history.features import ARCHIVES
+from outlast._internal.results.history.duties import ARCHIVES
 
 REMOTE_REPOSITORIES: Final = "/var/lib/outlast-repositories"
 """The parent of the directories that stand in for repositories outside the lab."""
@@ -93,7 +93,7 @@ def note_shared_directories(stack: Stack) -> None:
         lab = f"the lab's hosts share that directory; if yours do, list it in each HOST{SHARED}"
         yours = f"WAL is archived in {path}"
         stack.differences.append(
-            LabDifference(file=stack.origin, yours=yours, lab=lab, decisive=False, duty=ARCHIVES)
+            LabDifference(file=stack.origin, yours=yours, lab=lab, decisive=False, duty=ARCHIVES.label)
         )
 
 

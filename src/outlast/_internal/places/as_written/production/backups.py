@@ -26,7 +26,8 @@ from outlast._internal.places.as_written.production.backup_jobs import (
 )
 from outlast._internal.places.as_written.production.settings import recovery_setting
 from outlast._internal.postgres.archive_commands import stores_nothing
-from outlast._internal.results.history.coverage import RESTORES, WHOLE_CLUSTER, HostDuty
+from outlast._internal.results.history.coverage import WHOLE_CLUSTER, HostDuty
+from outlast._internal.results.history.duties import RESTORES
 
 _ARCHIVED_FILE: Final = re.compile(r"(?<![\w:.@/-])(/[\w./-]+)/%f(\.\w+)?")
 _READERS: Final = {
@@ -86,7 +87,7 @@ class BackupPlan:
     def untested_duty(self) -> HostDuty:
         """Return the duty to restore, for files whose backups the lab cannot test."""
         risks = (self.risk,) if self.risk else ()
-        return HostDuty(WHOLE_CLUSTER, RESTORES, reason=self.obstacle, is_testable=False, risks=risks)
+        return replace(HostDuty.untestable(WHOLE_CLUSTER, RESTORES, self.obstacle), risks=risks)
 
 
 def _untestable(tool: str) -> str:

@@ -21,13 +21,8 @@ from outlast._internal.places.as_written.production.named_entry import NamedEntr
 from outlast._internal.places.as_written.production.named_slots import NamedSlot, named_slots
 from outlast._internal.places.as_written.production.observed import lacks_database, lacks_role
 from outlast._internal.results.history.coverage import WHOLE_CLUSTER, HostDuty
-from outlast._internal.results.history.features import (
-    ARCHIVES,
-    FeatureKind,
-    duty_of,
-    entry_name,
-    feature_name,
-)
+from outlast._internal.results.history.duties import ARCHIVES
+from outlast._internal.results.history.features import FeatureKind, duty_of, entry_name, feature_name
 
 _FILE: Final = "named-features.json"
 _TESTED_MAX: Final = 12
@@ -100,7 +95,11 @@ class NamedFeatures:
             duty_of(entry.kind, entry.name): entry_name(entry.kind, entry.subject) for entry in self.entries
         }
         return [
-            HostDuty(WHOLE_CLUSTER, duty, reason=reason, is_testable=not reason, name=names.get(duty, ""))
+            replace(
+                HostDuty.untested(WHOLE_CLUSTER, duty, reason),
+                is_testable=not reason,
+                name=names.get(duty, ""),
+            )
             for duty, reason in obstacles.items()
         ]
 

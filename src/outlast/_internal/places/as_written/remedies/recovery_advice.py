@@ -14,7 +14,8 @@ from outlast._internal.places.as_written.production.replica_methods import pgbac
 from outlast._internal.places.as_written.production.settings import recovery_setting
 from outlast._internal.places.as_written.remedies.service_advice import ServiceAdvice
 from outlast._internal.results.history.assessment import FindingKind
-from outlast._internal.results.history.coverage import CATCHES_UP, FROM_ARCHIVE, NO_BACKUP, REBUILT
+from outlast._internal.results.history.coverage import FROM_ARCHIVE, NO_BACKUP
+from outlast._internal.results.history.duties import CATCHES_UP, REBUILT
 from outlast._internal.results.history.review import REVIEW_KEY
 
 _READ_ARCHIVE: Final = Remedy(
@@ -29,7 +30,7 @@ def recovery_advice(stack: Stack, symptom: ObservedSymptom) -> ServiceAdvice | N
         has_backup = not any(duty.reason.startswith(NO_BACKUP) for duty in symptom.failed_duties)
         advice = _archive_advice(stack) if has_backup else "Correct what the quoted error names."
         return ServiceAdvice(f"Do not rely on your backups until this is corrected. {advice}")
-    failed = {duty.duty: duty for duty in symptom.failed_duties if symptom.kind is FindingKind.NO_REJOIN}
+    failed = {duty.task: duty for duty in symptom.failed_duties if symptom.kind is FindingKind.NO_REJOIN}
     if CATCHES_UP in failed and failed[CATCHES_UP].label == FROM_ARCHIVE:
         return ServiceAdvice(_archive_advice(stack))
     if REBUILT not in failed:

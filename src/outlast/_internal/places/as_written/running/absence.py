@@ -18,6 +18,7 @@ from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.services import SERVERS
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.places.as_written.production.backup_jobs import other_tool
+from outlast._internal.places.as_written.running.base_copy import base_copy_of
 from outlast._internal.places.as_written.running.cluster import StackCluster
 from outlast._internal.places.as_written.running.scripts import quoted, try_script
 from outlast._internal.places.as_written.running.wal_passage import WalPassage
@@ -50,6 +51,7 @@ class StandbyAbsence:
         slot: The standby's replication slot, or "".
         slot_lifetime: How long the manager keeps the slot of a lost standby, or "" if it does so for ever.
         relay: The standby through which this one replicates, or "".
+        base_copy: The label of the base backup that the standby had started from.
     """
 
     cluster: StackCluster
@@ -60,6 +62,7 @@ class StandbyAbsence:
     slot_lifetime: str
     restore_command: str
     relay: str
+    base_copy: dict[str, str]
     way_back: str = ""
     obstacle: str = ""
     missed_file: str = ""
@@ -73,7 +76,8 @@ class StandbyAbsence:
         for other in cluster.spec.nodes:
             if other.name != primary and await rows(cluster, other.name, _SERVES, (address,)):
                 relay = other.name
-        return cls(cluster, node, primary, settings, slot, lifetime, restore_command, relay)
+        base_copy = await base_copy_of(cluster, node)
+        return cls(cluster, node, primary, settings, slot, lifetime, restore_command, relay, base_copy)
 
     @property
     def _slot_limit(self) -> str:
@@ -147,6 +151,9 @@ class StandbyAbsence:
             self.obstacle = (
                 f"your files have no {lacking}, so a standby must be rebuilt once its WAL is recycled"
             )
+
+    async def was_copied_again(self) -> bool:
+        return await base_copy_of(self.cluster, self.node) != self.base_copy
 
     async def fetch_trouble(self) -> str:
         if self.way_back != FROM_ARCHIVE:

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import os
-import re
-from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from shlex import join, quote
 from typing import Any, Final, Protocol, cast
@@ -12,7 +11,6 @@ from typing import Any, Final, Protocol, cast
 import psycopg
 
 from outlast._internal.base.errors import UnavailableError
-from outlast._internal.base.wording import joined
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
@@ -28,21 +26,18 @@ from outlast._internal.places.as_written.production.autoctl_scripts import (
     settings_queries,
 )
 from outlast._internal.places.as_written.production.replica_methods import pgbackrest_methods
+from outlast._internal.places.as_written.running.base_copy import base_copy_of
 from outlast._internal.places.as_written.running.cluster import StackCluster
+from outlast._internal.places.as_written.running.replica_creation import ReplicaCreation
 from outlast._internal.places.as_written.running.scripts import COPY_S, quoted, run_script
 from outlast._internal.postgres.servers.remote_probe import one_line
-from outlast._internal.results.history.coverage import BY_OPERATOR, FROM_BACKUP
+from outlast._internal.results.history.coverage import BY_OPERATOR
 
 _ERASE: Final = f"""
 pg_ctl stop -s -m immediate -D "$data" 2>/dev/null || true{ERASE_LINKED_DATA}
 [ ! -d "$data" ] || find "$data/" -mindepth 1 -delete
 """
 """Shell code that empties a data directory, with its WAL and tablespaces. The rest of the host stays as it is."""
-_FAILED_METHOD: Final = re.compile(r"Error creating replica using method (\w+)")
-_TOOL_ERROR: Final = re.compile(r"(?:ERROR: \[\d+\]|pg_basebackup: error): .*")
-_LACKS_WAL: Final = (
-    "was restored from a backup, but has no restore_command to fetch the WAL that was written since"
-)
 _FIRST_STAGE: Final = "recovery_1st_stage_command"
 _UNTESTED_RECOVERY: Final = (
     "pcp_recovery_node is untested, because the primary's data directory lacks the script {}."
@@ -81,7 +76,7 @@ class NodeRebuild:
             raise UnavailableError("repmgr clones from Barman, which Outlast cannot test")
         await self._cluster.runbook().rebuild(self._node, primary)
 
-    def method(self) -> UsedMethod:
+    async def method(self) -> UsedMethod:
         command = "repmgr standby clone" if "repmgrd" in self._facts["units"] else "pg_basebackup"
         pools = map(PgpoolInstance.as_run, running(self._stack, "pgpool"))
         script = next(filter(None, (pool.value(_FIRST_STAGE) for pool in pools)), "")
@@ -111,32 +106,19 @@ class _PatroniRebuild(NodeRebuild):
         path = self._cluster.log_files(self._node).get("patroni")
         return end_of(path).decode(errors="replace") if path else ""
 
-    def method(self) -> UsedMethod:
+    async def method(self) -> UsedMethod:
         log = self._log().rpartition(self._log_before)[2] if self._log_before else self._log()
+        base_copy = await base_copy_of(self._cluster, self._node)
         node = Deployment.of(self._stack).patroni.node_on(self._node)
-        if node is None:  # no file shows its methods
-            return UsedMethod("Patroni's own rebuild", trouble=self._last_error(log))
-        names, from_backup = node.replica_methods, pgbackrest_methods(self._stack, self._node)
-        failed = [name for name in names if name in _FAILED_METHOD.findall(log)]
-        used = next((name for name in names if name not in failed), names[-1])
-        method = UsedMethod(f"Patroni's method {used}", trouble=self._last_error(log))
-        if set(failed).intersection(from_backup):
-            trouble = f"its method {joined(failed)} failed although there is a backup"
-            return replace(
-                method, is_needless_fallback=True, trouble=f"{trouble}: {method.trouble}".rstrip(": ")
-            )
-        if failed:
-            risk = f"On {self._node}, Patroni's method {joined(failed)} failed in the lab, so it fell back to {used}."
-            return replace(method, label="by fallback", risk=risk)
-        if used not in from_backup:
-            return method
-        if not node.restore_command.text:
-            method = replace(method, trouble=f"{self._node} {_LACKS_WAL}")
-        return replace(method, label=FROM_BACKUP)
-
-    def _last_error(self, log: str) -> str:
-        errors = _TOOL_ERROR.findall(log)
-        return quoted(self._cluster.lab, errors[-1]) if errors else ""
+        attempt = ReplicaCreation(
+            node=self._node,
+            methods=node.replica_methods if node else (),
+            restoring=pgbackrest_methods(self._stack, self._node),
+            has_restore_command=bool(node and node.restore_command.text),
+            log=log,
+            backup_label=base_copy.get("LABEL", ""),
+        )
+        return attempt.used_method(partial(quoted, self._cluster.lab))
 
 
 class _KeeperRebuild(NodeRebuild):
@@ -171,7 +153,7 @@ class _KeeperRebuild(NodeRebuild):
 
         await wait_for(refusal, COPY_S, "the monitor to accept the formation's settings")
 
-    def method(self) -> UsedMethod:
+    async def method(self) -> UsedMethod:
         return UsedMethod(f"pg_autoctl drop node and create postgres {_OPERATORS_JOB}", BY_OPERATOR)
 
 
@@ -193,7 +175,7 @@ class _OnlineRecovery(NodeRebuild):
             await run_script(self._cluster.lab, primary, "\n".join(lines), COPY_S)
             steps.append(f"ran the online recovery on {primary}")
 
-    def method(self) -> UsedMethod:
+    async def method(self) -> UsedMethod:
         pools = map(PgpoolInstance.as_run, running(self._stack, "pgpool"))
         is_absolute = any(pool.value(_FIRST_STAGE).startswith("/") for pool in pools)
         trouble = f"{_FIRST_STAGE} must name a file in the primary's data directory" if is_absolute else ""

@@ -56,8 +56,8 @@ class LabRecovery:
         self._rebuilds[node] = NodeRebuild.of(self._cluster, self._stack, node, primary)
         await self._rebuilds[node].run(primary)
 
-    def rebuilt_by(self, node: str) -> UsedMethod:
-        return self._rebuilds[node].method()
+    async def rebuilt_by(self, node: str) -> UsedMethod:
+        return await self._rebuilds[node].method()
 
     async def back_up(self, primary: str, kind: str = "full") -> UsedMethod:
         tool = self._tool()

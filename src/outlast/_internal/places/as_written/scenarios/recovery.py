@@ -18,7 +18,8 @@ from outlast._internal.places.as_written.section import facts_of
 from outlast._internal.postgres.failures.standard import FailureCatalog
 from outlast._internal.postgres.failures.steps import BRIEF_S, step
 from outlast._internal.postgres.failures.tour import tour_failure
-from outlast._internal.results.history.coverage import CATCHES_UP, REBUILT, RESTORES, WHOLE_CLUSTER
+from outlast._internal.results.history.coverage import WHOLE_CLUSTER
+from outlast._internal.results.history.duties import CATCHES_UP, REBUILT, RESTORES
 
 _COPY_S: Final = 15
 """The typical time to copy a lab's data and start a server from it, for the estimate of a step's duration."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from outlast._internal.results.history.coverage import TAKES_OVER
+from outlast._internal.results.history.duties import TAKES_OVER
 from outlast._internal.review.rule import ReviewRule, RuleExample
 
 BLOCKED_WRITES: Final = (

@@ -15,7 +15,7 @@ from outlast._internal.deployment.model.admission import asks_for_password
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.haproxy import HaproxyConfig, setting_at
 from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig, PooledDatabase
-from outlast._internal.results.history.review import SERVES
+from outlast._internal.results.history.duties import SERVES
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 _POOLERS: Final = "*/etc/pgbouncer/pgbouncer.ini"

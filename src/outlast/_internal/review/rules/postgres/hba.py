@@ -15,7 +15,7 @@ from outlast._internal.deployment.model.nodes import DatabaseNode
 from outlast._internal.deployment.model.parameters import ServerParameters
 from outlast._internal.deployment.model.patroni import PatroniNode
 from outlast._internal.deployment.settings import dig
-from outlast._internal.results.history.coverage import FOLLOWS, REJOINS, TAKES_OVER
+from outlast._internal.results.history.duties import FOLLOWS, REJOINS, TAKES_OVER
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.subjects import each_node
 

@@ -12,7 +12,7 @@ from outlast._internal.deployment.formats.keepalived import with_argument, with_
 from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.keepalived import VrrpInstance, number_of
-from outlast._internal.results.history.review import SERVES
+from outlast._internal.results.history.duties import SERVES
 from outlast._internal.review.comparing import differing, misspelt
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.deployment.shared import MISSPELT_KEY

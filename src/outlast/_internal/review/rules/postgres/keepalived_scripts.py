@@ -16,7 +16,7 @@ from outlast._internal.deployment.model.keepalived import (
     VrrpScript,
     number_of,
 )
-from outlast._internal.results.history.review import HANDS_OVER, SERVES
+from outlast._internal.results.history.duties import HANDS_OVER, SERVES
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
 _FILES: Final = "*/etc/keepalived/keepalived.conf"

@@ -12,7 +12,7 @@ from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.nodes import DatabaseNode
 from outlast._internal.deployment.model.parameter_types import is_newer_than_table, parameter_types
 from outlast._internal.deployment.model.parameters import ServerParameters
-from outlast._internal.results.history.coverage import TAKES_OVER
+from outlast._internal.results.history.duties import TAKES_OVER
 from outlast._internal.review.comparing import closest
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.deployment.shared import LISTEN_ADDRESS, SYNTAX

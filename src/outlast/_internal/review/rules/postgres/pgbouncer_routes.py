@@ -15,7 +15,7 @@ from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.haproxy import HaproxyConfig
 from outlast._internal.deployment.model.nodes import DatabaseNode
 from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig, PooledDatabase
-from outlast._internal.results.history.review import SERVES
+from outlast._internal.results.history.duties import SERVES
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.postgres.haproxy.nodes import candidates, is_main
 

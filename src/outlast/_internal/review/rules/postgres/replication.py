@@ -10,7 +10,7 @@ from typing import Final
 from outlast._internal.deployment.formats.unknown import is_known, skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.parameters import ServerParameters
-from outlast._internal.results.history.coverage import FOLLOWS
+from outlast._internal.results.history.duties import FOLLOWS
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.subjects import each_server
 

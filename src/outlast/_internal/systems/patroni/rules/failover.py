@@ -13,7 +13,7 @@ from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.patroni import PatroniNode
 from outlast._internal.deployment.model.patroni_dynamic import PatroniDynamicConfig
 from outlast._internal.deployment.patroni_releases import DYNAMIC_SETTINGS
-from outlast._internal.results.history.coverage import TAKES_OVER
+from outlast._internal.results.history.duties import TAKES_OVER
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.deployment.shared import (
     NEVER_PROMOTED,

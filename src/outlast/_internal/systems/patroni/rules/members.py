@@ -14,7 +14,7 @@ from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.patroni import PatroniNode
 from outlast._internal.deployment.model.patroni_local import ROLES
 from outlast._internal.deployment.releases import version_in
-from outlast._internal.results.history.coverage import FOLLOWS
+from outlast._internal.results.history.duties import FOLLOWS
 from outlast._internal.review.comparing import differing, repeated
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.deployment.shared import (

@@ -17,7 +17,7 @@ from outlast._internal.deployment.model.patroni_dynamic import (
     PatroniDynamicConfig,
     accepts_parameter,
 )
-from outlast._internal.results.history.coverage import REJOINS
+from outlast._internal.results.history.duties import REJOINS
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.subjects import each_dynamic, each_patroni, known_to
 from outlast._internal.systems.patroni.rules.examples import (

@@ -10,7 +10,7 @@ from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.formats.yaml import YamlLimitError
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.patroni_local import PatroniLocalConfig
-from outlast._internal.results.history.review import SERVES
+from outlast._internal.results.history.duties import SERVES
 from outlast._internal.review.comparing import repeated
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.deployment.shared import DUPLICATE_IDENTITY, SYNTAX

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from outlast._internal.deployment.model.patroni import PatroniNode
-from outlast._internal.results.history.coverage import TAKES_OVER
+from outlast._internal.results.history.duties import TAKES_OVER
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.subjects import each_patroni
 

@@ -9,7 +9,7 @@ from typing import Final
 from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pgpool import PgpoolBackend, PgpoolInstance
-from outlast._internal.results.history.coverage import FOLLOWS
+from outlast._internal.results.history.duties import FOLLOWS
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.subjects import each_pgpool, for_each, known_to
 

@@ -12,7 +12,7 @@ from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.model.conf_files import assignments
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pgpool import PgpoolBackend, PgpoolInstance
-from outlast._internal.results.history.review import SERVES
+from outlast._internal.results.history.duties import SERVES
 from outlast._internal.review.comparing import misspelt, repeated
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.deployment.shared import MISSPELT_KEY

@@ -19,7 +19,7 @@ from outlast._internal.deployment.model.haproxy import (
     routes_of,
     setting_at,
 )
-from outlast._internal.results.history.review import SERVES
+from outlast._internal.results.history.duties import SERVES
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.postgres.haproxy.outcomes import for_each_haproxy
 

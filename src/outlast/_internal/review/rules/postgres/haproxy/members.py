@@ -18,7 +18,7 @@ from outlast._internal.deployment.model.haproxy import HaproxyBackend, HaproxyCo
 from outlast._internal.deployment.model.neighbours import NeighbourCluster
 from outlast._internal.deployment.model.nodes import DatabaseNode
 from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig
-from outlast._internal.results.history.review import SERVES
+from outlast._internal.results.history.duties import SERVES
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.postgres.haproxy.nodes import (
     candidates,

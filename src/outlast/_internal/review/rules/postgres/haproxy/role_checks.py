@@ -11,7 +11,7 @@ from outlast._internal.deployment.formats.haproxy.editor import add_to_section, 
 from outlast._internal.deployment.formats.haproxy.sections import Line
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.haproxy import HaproxyBackend, HaproxyConfig, setting_at
-from outlast._internal.results.history.review import SERVES
+from outlast._internal.results.history.duties import SERVES
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.postgres.haproxy.nodes import is_main, node_of
 from outlast._internal.review.rules.postgres.haproxy.outcomes import for_each_haproxy

@@ -8,7 +8,7 @@ from typing import Final
 from outlast._internal.deployment.formats.haproxy.sections import Section, Server
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.haproxy import HaproxyConfig, setting_at
-from outlast._internal.results.history.review import SERVES
+from outlast._internal.results.history.duties import SERVES
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.postgres.haproxy.nodes import node_of
 from outlast._internal.review.rules.postgres.haproxy.outcomes import for_each_haproxy

@@ -1,0 +1,98 @@
+"""A fake cluster on which the steps that rebuild a node and restore a backup run in virtual time."""
+
+import numpy as np
+from histories import s
+from toured_cluster import TouredCluster, run_step
+
+from outlast._internal.lab.interfaces.recovery import ChosenTime, UsedMethod
+from outlast._internal.results.history.coverage import FROM_ARCHIVE
+from outlast._internal.results.history.history import RestoredRead
+
+WRITES_BEFORE_TARGET = range(20)
+_TARGET_NS = s(2)
+
+
+class RecoveringCluster(TouredCluster):
+    """A sound cluster with an archive, a backup job and a method that rebuilds a node."""
+
+    way_back = FROM_ARCHIVE
+    obstacle = ""
+    # What a test may change:
+    is_copied_again = False
+    needs_backup = False
+    backup_error = erase_error = None
+    backup = UsedMethod("your job", is_users_job=True)
+    method = UsedMethod("basebackup", evidence=("the manager named basebackup",))
+    restored = WRITES_BEFORE_TARGET
+    restore_trouble = ""
+
+    def recovery(self):
+        return self
+
+    # A long absence
+
+    async def prepare_absence(self, _node, _primary):
+        return self
+
+    async def is_slot_due(self):
+        return False
+
+    async def let_wal_pass(self):
+        self.note("recycle")
+        return "0/1"
+
+    async def was_copied_again(self):
+        return self.is_copied_again
+
+    async def fetch_trouble(self):
+        return "restore_command finds nothing."
+
+    def facts(self, *, has_caught_up):
+        return [f"caught up: {has_caught_up}"], []
+
+    # A rebuild
+
+    def rebuilds_from_backup(self, _node):
+        return self.needs_backup
+
+    async def rebuild(self, node, _primary):
+        if self.erase_error:
+            raise self.erase_error
+        self._wal[node].clear()
+        self.note(f"erase {node}")
+
+    async def rebuilt_by(self, _node):
+        return self.method
+
+    # A restore
+
+    async def back_up(self, _primary):
+        if self.backup_error:
+            raise self.backup_error
+        return self.backup
+
+    async def later_backup_risk(self, _primary):
+        return ""
+
+    async def let_time_pass(self, _primary):
+        self.note("archive")
+
+    async def choose_time(self, _primary):
+        return ChosenTime("12:00:02", _TARGET_NS, _TARGET_NS)
+
+    async def restore(self, target):
+        values = {} if self.restored is None else {"append": np.array(self.restored, dtype=np.int64)}
+        return RestoredRead(
+            target.instant, "full-1", 3, 5000, 2.5, _TARGET_NS, _TARGET_NS, values, self.restore_trouble
+        )
+
+
+async def rebuild_step(cluster):
+    """Run the step in which db3 is away for long, and then loses its data."""
+    params = {"process": "patroni"}
+    return await run_step(cluster, "rebuild", fault="service_stop", on="db3", params=params, standby="db3")
+
+
+async def restore_step(cluster):
+    """Run the step that restores a backup across the failover from db1 to db2."""
+    return await run_step(cluster, "restore", primary="db1", successor="db2")
