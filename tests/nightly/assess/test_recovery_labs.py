@@ -93,6 +93,7 @@ def test_pgbackrest_rebuilds_and_restores_from_the_backup_of_the_users_job(tmp_p
     duties = cells(with_pgbackrest(tmp_path), REBUILD, RESTORE)
     assert states(duties) == ["proved"] * 3, duties
     assert duties["is rebuilt"]["label"] == "from a backup"
+    assert 'Patroni logged "replica has been created using pgbackrest"' in duties["is rebuilt"]["evidence"]
     assert "cron.d/backup:1 took a backup" in duties["a backup restores"]["reason"]
 
 
@@ -109,8 +110,10 @@ def test_a_node_that_is_restored_without_a_restore_command_never_starts(tmp_path
     assert not duties["catches up"]["is_testable"]
 
 
-def test_a_silent_fallback_from_pgbackrest_fails(tmp_path):
+@pytest.mark.parametrize("name", ["pgbackrest", "from-backup"])
+def test_a_silent_fallback_from_pgbackrest_fails(tmp_path, name):
     files = with_pgbackrest(tmp_path)
+    edit(files, PATRONI, "[pgbackrest, basebackup]\n  pgbackrest:", f"[{name}, basebackup]\n  {name}:")
     edit(files, PATRONI, "--stanza=shop --delta restore", "--stanza=shp --delta restore")
     rebuilt = cells(files, REBUILD)["is rebuilt"]
     assert rebuilt["state"] == "failed" and "fell back to Patroni's method basebackup" in rebuilt["reason"]

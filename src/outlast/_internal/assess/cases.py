@@ -16,11 +16,11 @@ from outlast._internal.assess.outcome import DATA_KINDS, RunOutcome
 from outlast._internal.assess.selection import FailureSelection
 from outlast._internal.assess.settling import confirmed_by, corrections_of
 from outlast._internal.assess.trials import ATTEMPTS_MAX, Settings, Trial, TrialIndex
+from outlast._internal.assess.waivers import Waiver, waiver_of
 from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.lab.interfaces.assessment import ObservedSymptom, Remedy
 from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.results.history.assessment import (
-    DOWNTIME_KINDS,
     DOWNTIME_SUFFIX,
     FindingKind,
     RecoveryObjectives,
@@ -243,45 +243,29 @@ class Confirmed:
         return figures.get(self.kind, outcome.outage_s) or 0.0
 
     @property
-    def is_accepted(self) -> bool:
-        """Whether this finding is reported without failing the assessment."""
-        return self.case.suspicion is not None or self._is_covered_by_accept or self.is_allowed
+    def waiver(self) -> Waiver | None:
+        """Why this finding does not fail the assessment, or None if it does."""
+        return waiver_of(self.case, self.kind, self.case.first.showing(self.kind))
 
     @property
-    def _is_covered_by_accept(self) -> bool:
-        return self.case.is_accepted_by_name or self._is_accepted_downtime(
-            self.kind, self.case.first.showing(self.kind)
-        )
-
-    def _is_accepted_downtime(self, kind: FindingKind, runs: Sequence[RunOutcome]) -> bool:
-        if self.case.experiment.program and not all(run.outage_ended for run in runs):
-            return False  # a program that never recovers is not merely slow, and may be discarding its work
-        return self.case.is_downtime_accepted and kind in DOWNTIME_KINDS and not self._stayed_down(runs)
-
-    def _stayed_down(self, runs: Iterable[RunOutcome]) -> bool:
-        """Return whether any of the runs ended without a primary, although all faults were healed."""
-        is_repaired = all(entry.heal != "never" for entry in self.case.experiment.drill.timeline)
-        return is_repaired and not all(run.has_primary for run in runs)
+    def is_accepted(self) -> bool:
+        """Whether this finding is reported without failing the assessment."""
+        return self.waiver is not None
 
     @property
     def is_allowed(self) -> bool:
         """Whether this finding is unavoidable downtime, or data loss within the RPO."""
-        return self.is_risk or (self.kind is FindingKind.LOST_WRITES and self.case.accepts(self.worst))
+        return self.waiver in (Waiver.REMAINING_RISK, Waiver.WITHIN_RPO)
 
     @property
     def is_accepted_by_name(self) -> bool:
         """Whether this finding is accepted only because the user named its failure in ``--accept``."""
-        return self._is_covered_by_accept and not self.is_allowed
+        return self.waiver in (Waiver.ACCEPTED_FAILURE, Waiver.ACCEPTED_DOWNTIME)
 
     @property
     def is_risk(self) -> bool:
-        """Whether this finding is downtime under a failure that is marked ``unavoidable``.
-
-        Downtime does not qualify if the cluster still has no primary after all faults are healed.
-        """
-        is_downtime = self.kind in (FindingKind.SLOW_RECOVERY, FindingKind.NO_FAILOVER)
-        stayed_down = self._stayed_down(self.case.first.showing(self.kind))
-        return is_downtime and not stayed_down and bool(self.case.experiment.failure.unavoidable)
+        """Whether this finding is downtime under a failure that is marked ``unavoidable``."""
+        return self.waiver is Waiver.REMAINING_RISK
 
     @property
     def by_design(self) -> bool:
@@ -349,7 +333,9 @@ class Confirmed:
         Nor is one sought if the configuration stops writes on purpose (``intended_wait``). A fix for that downtime
         would give up durability, and the fix for the resulting data loss would bring the downtime back.
         """
-        if self.case.suspicion or self._is_covered_by_accept or self.is_risk or self.intended_wait:
+        if self.waiver not in (None, Waiver.WITHIN_RPO) or self.intended_wait:
+            return False
+        if self.case.suspicion or self.case.is_accepted_by_name:
             return False
         return not self.case.experiment.program and not self.case.selection.exits_first
 
@@ -420,9 +406,8 @@ class Confirmed:
     def _objection(self, outcome: RunOutcome) -> str:
         """Return the reason why a run with a remedy refutes that remedy, or "" if it does not."""
         for kind, sighting in outcome.found.items():
-            if kind is FindingKind.LOST_WRITES and self.case.accepts(outcome) and not self.is_accepted:
-                continue
-            if self._is_accepted_downtime(kind, [outcome]):
+            waiver = waiver_of(self.case, kind, [outcome])
+            if waiver is Waiver.ACCEPTED_DOWNTIME or (waiver is Waiver.WITHIN_RPO and not self.is_accepted):
                 continue
             if kind is self.kind or not self.case.had_originally(kind, outcome):
                 return sighting.summary

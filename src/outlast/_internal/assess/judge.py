@@ -37,7 +37,7 @@ def unaccepted_findings(cases: Sequence[FailureCase]) -> list[Confirmed]:
     """Return the findings that fail an assessment, the most severe first."""
     findings = []
     for case in cases:
-        findings += [finding for finding in case.findings() if not finding.is_accepted]
+        findings += [finding for finding in case.findings() if finding.waiver is None]
     return sorted(findings, key=lambda finding: SEVERITY[finding.kind])
 
 
