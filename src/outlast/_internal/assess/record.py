@@ -19,22 +19,8 @@ from outlast._internal.results.history.assessment import FindingKind
 from outlast._internal.results.history.journal import Journal
 
 _FILE: Final = "runs.jsonl"
-_QUOTING_FIELDS: Final = frozenset(
-    {
-        "summary",
-        "cause",
-        "text",
-        "sentence",
-        "gap",
-        "error",
-        "seen",
-        "reason",
-        "archiver_error",
-        "already_broken",
-        "cluster_problems",
-    }
-)
-"""The fields, at any depth, that can quote a log or an error message."""
+_PATH_FIELDS: Final = frozenset({"store", "failed_script_lines"})
+"""The texts that are not redacted. They must match files, and ``/bin/set_password:12`` only looks like a secret."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,7 +62,7 @@ class FinishedRun(Documented):
     def to_document(self) -> dict[str, JSON]:
         """Return the record without secrets."""
         document = _adapter().dump_python(self, mode="json")
-        return {key: _hide_secrets(value, is_quoted=False) for key, value in document.items()}
+        return {key: _hide_secrets(value) for key, value in document.items()}
 
     @classmethod
     def from_document(cls, document: Mapping[str, Any]) -> Self:
@@ -94,14 +80,12 @@ def _adapter() -> TypeAdapter[Any]:
     return TypeAdapter(FinishedRun)
 
 
-def _hide_secrets(value: JSON, *, is_quoted: bool) -> JSON:
+def _hide_secrets(value: JSON) -> JSON:
+    """Redact every text at any depth. That includes the keys of a mapping, which may come from a log."""
     if isinstance(value, dict):
         return {
-            key: _hide_secrets(item, is_quoted=is_quoted or key in _QUOTING_FIELDS)
-            for key, item in value.items()
+            hide(key): item if key in _PATH_FIELDS else _hide_secrets(item) for key, item in value.items()
         }
     if isinstance(value, list):
-        return [_hide_secrets(item, is_quoted=is_quoted) for item in value]
-    if isinstance(value, str) and is_quoted:
-        return hide(value)
-    return value
+        return [_hide_secrets(item) for item in value]
+    return hide(value) if isinstance(value, str) else value
