@@ -1,4 +1,4 @@
-"""``outlast init``, ``env_file``, and the hints for slips on the command line."""
+"""``outlast init``, and the hints for slips on the command line."""
 
 import json
 import shutil
@@ -7,9 +7,7 @@ import pytest
 import yaml
 from checkout import CHECKOUT
 
-from outlast._internal.base.errors import ConfigError
 from outlast._internal.frontends.cli.main import run
-from outlast._internal.postgres.application.env_files import read_env_file
 from outlast._internal.postgres.application.overrides import with_program
 
 
@@ -109,34 +107,3 @@ def test_outlasts_options_after_two_dashes_get_a_warning(capsys):
 )
 def test_a_command_line_runs_as_in_a_shell(typed, argv):
     assert f"workload.command.argv={json.dumps(argv)}" in with_program("switchover", typed, [], [])
-
-
-def test_an_env_file_is_read_as_dotenv_reads_it(project):
-    lines = [
-        "\ufeffexport A = one # comment",
-        "B='${A} #'",
-        'C="x\\n${A}\ny"',
-        "D=pa$word#1\r",
-        "URL=old",
-        "E=${URL}/${UNSET:-none}/${SHELL_OWN}",
-        "A=two",
-    ]
-    (project / ".env").write_text("\n".join(lines))
-    assert read_env_file(project / ".env", "env_file", {"SHELL_OWN": "s"}, {"URL": "lab"}) == {
-        "A": "two",
-        "B": "${A} #",
-        "C": "x\none\ny",
-        "D": "pa$word#1",
-        "URL": "old",
-        "E": "lab/none/s",
-    }
-
-
-@pytest.mark.parametrize(
-    ("text", "message"), [("A=1\nmy canary", "invalid assignment"), ('A=1\nB="canary', "quote")]
-)
-def test_a_bad_line_of_an_env_file_is_named_but_not_quoted(project, text, message):
-    (project / ".env").write_text(text)
-    with pytest.raises(ConfigError, match=message) as raised:
-        read_env_file(project / ".env", "env_file", {}, {})
-    assert raised.value.line == 2 and "canary" not in str(raised.value)

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
-from outlast._internal.postgres.application.env_files import entries_of, text_of
+from outlast._internal.postgres.application.env_files import assignments_in, text_of
 
 _ENV_FILES: Final = (".env", ".env.local")
 _ENV_TEMPLATES: Final = (".env.example", ".env.sample", ".env.dist")
@@ -158,9 +158,9 @@ def _variables_in(directory: Path, file_names: list[str]) -> dict[str, str]:
     """Return the variables that these files set. A later file overrides an earlier one."""
     variables = {}
     for name in file_names:
-        for entry in entries_of(directory / name):
-            if entry.key:
-                variables[entry.key] = (entry.rest or "").strip(" '\"")
+        for assignment in assignments_in(text_of(directory / name)):
+            if assignment.name:
+                variables[assignment.name] = assignment.value
     return variables
 
 

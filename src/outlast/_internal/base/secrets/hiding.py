@@ -22,6 +22,10 @@ _REQUEST_SETTING: Final = re.compile(r"(?P<lead>^workload\b.*?\bheaders\b\W+).+"
 
 Everything after ``headers`` is hidden, because a header of any name can hold a secret.
 """
+_LOG_WORDS: Final = re.compile(
+    r"postgres(?:ql)?|patroni|repmgr|pgpool|pgbouncer|haproxy|etcd|barman|replica(?:tion|tor)?|standby|primary|leader"
+    r"|master|cluster|database|monitor|backup|password|secret|token|pass|admin|root|user|test"
+)
 
 
 class StatedSecret(str):
@@ -60,6 +64,11 @@ def redacted_log(text: str, secrets: Iterable[str]) -> str:
 def is_hidden_anywhere(secret: str) -> bool:
     """Return whether a log hides a secret even where nothing marks it as one."""
     return isinstance(secret, StatedSecret) or not is_like_word(secret)
+
+
+def is_log_word(secret: str) -> bool:
+    """Return whether logs are full of a placeholder password. Hiding it would reveal it, and destroy the evidence."""
+    return bool(_LOG_WORDS.fullmatch(secret.lower()))
 
 
 def redacted_value(value: Any, key: str = "") -> Any:

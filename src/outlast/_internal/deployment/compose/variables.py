@@ -6,29 +6,29 @@ Source: Compose specification, "Interpolation" and "Env_file format".
 from __future__ import annotations
 
 import re
+from collections import ChainMap
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from outlast._internal.base.config.document import read_text
 from outlast._internal.base.config.formats.base import DEPTH_MAX
-from outlast._internal.base.config.formats.env_syntax import ESCAPES, env_entries
 from outlast._internal.base.config.importers.base import At, is_secret
+from outlast._internal.deployment.compose.env_statements import raw_statements, statements
 
 HIDDEN: Final = "hidden"
 """The placeholder for a password's value, which keeps passwords out of the import notes."""
 
 TEXT_MAX: Final = 1 << 20
-"""The maximum length of an interpolated value.
+"""The maximum length of an interpolated value, and of all those in one env file.
 
 The limit is needed because variables that refer to each other can double the length on every line.
 """
 
 _NAME: Final = re.compile(r"[A-Za-z_]\w*", re.ASCII)
 _OPERATOR: Final = re.compile(r":?[-?+]")
-_ESCAPES: Final = {**ESCAPES, "$": "$$", '"': '"', "\\": "\\"}
 _HIDES: Final = ContextVar("hides_passwords", default=True)
 
 
@@ -105,35 +105,30 @@ def _closing_brace(text: str, opening: int) -> int | None:
 
 
 def read_env_file(path: Path, known: Mapping[str, str], *, raw: bool = False) -> dict[str, Text]:
-    """Return the variables of an env file. If a name is repeated, the last line wins.
+    """Return the variables of an env file. If a name is repeated, the last line wins. Raises ConfigError.
 
     Args:
         known: Variables that the values may refer to. They take precedence over the file's own.
         raw: Whether values keep their quotes and dollar signs (``format: raw``).
     """
-    content = read_text(path).replace("\r\n", "\n")
     found: dict[str, Text] = {}
-    for entry in env_entries(
-        content, blank=r"[ \t]", key=r"[\w.\[\]-]+", separator="[=:]", in_single=r"[^'\\]|\\."
-    ):
-        if (key := entry.key) is None:
-            continue
-        at = At(str(path), entry.line, key)
-        if raw:
-            found[key] = Text(entry.text.partition("=")[2], at)
-        elif is_hidden(key):
-            found[key] = Text(HIDDEN, at)
-        elif entry.single is not None:
-            found[key] = Text(entry.single.replace("\\'", "'"), at)
-        elif entry.double is not None:
-            value = re.sub(r"\\(.)", lambda escape: _ESCAPES.get(escape[1], escape[0]), entry.double)
-            found[key] = interpolate(value, at, {**found, **known})
-        elif entry.rest is not None:
-            found[key] = interpolate(
-                entry.rest.lstrip(" \t").partition(" #")[0].strip(), at, {**found, **known}
-            )
-        elif key in known:
-            found[key] = Text(known[key], at)
+    scope = ChainMap[str, Any](dict(known), found)
+    chars_left = TEXT_MAX
+    for statement in (raw_statements if raw else statements)(read_text(path), str(path)):
+        name = statement.name
+        at = At(str(path), statement.line, name)
+        if is_hidden(name) and not raw:
+            found[name] = Text(HIDDEN, at)
+        elif statement.value is None:
+            if name in known:
+                found[name] = Text(known[name], at)
+        elif statement.is_literal:
+            found[name] = Text(statement.value, at)
+        else:
+            found[name] = interpolate(statement.value, at, scope)
+            chars_left -= len(found[name])
+        if chars_left < 0:
+            raise at.error("exceeds 1 MiB after variable substitution, together with the values before it")
     return found
 
 

@@ -11,6 +11,7 @@ from pathlib import Path
 from shlex import join, quote
 from typing import Final
 
+from outlast._internal.base.errors import ConfigError
 from outlast._internal.deployment.commands import code_of
 from outlast._internal.deployment.compose.compose_files import LoadedProject, load_project
 from outlast._internal.deployment.compose.container import Container
@@ -227,7 +228,10 @@ def _project(site: LooseSite, file: LooseFile) -> LoadedProject:
         return load_project([file.source])
     _require_inside(site, file, sample)
     needed = set(file.find(r"(?<!\$)\$\{?(\w+)\b(?!:?[-+])")) - os.environ.keys()
-    supplied = {name: value for name, value in read_env_file(sample, {}).items() if name in needed}
+    try:
+        supplied = {name: value for name, value in read_env_file(sample, {}).items() if name in needed}
+    except ConfigError:  # Compose does not read the sample, so a mistake there does not break the project
+        supplied = {}
     if supplied:
         code = "\n".join(_PORTS.sub("", compose.code) for compose in site.of("compose"))
         used = supplied.keys() & set(re.findall(r"\$\{?(\w+)", code))

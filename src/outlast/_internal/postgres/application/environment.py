@@ -17,6 +17,7 @@ from psycopg.conninfo import conninfo_to_dict
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.drill.workloads.config import WorkerConfig
 from outlast._internal.postgres.application.env_files import read_env_file
+from outlast._internal.postgres.application.env_secrets import check_env_file_sizes
 from outlast._internal.postgres.application.http_settings import (
     NUMBER_VARIABLE,
     VARIABLE_IN_URL,
@@ -85,6 +86,8 @@ def check_runnable(workload: str, settings: ProgramSettings) -> None:
                 hint="specify a path, or the name of a program on PATH",
             )
     _check_variables(workload, settings)
+    if settings.argv:
+        check_env_file_sizes(settings)
 
 
 def _check_variables(workload: str, settings: ProgramSettings) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import json
 import math
 import re
 import shutil
@@ -34,6 +33,7 @@ from outlast._internal.postgres.application import (
     worker,
 )
 from outlast._internal.postgres.application.activity import ActivityWatch
+from outlast._internal.postgres.application.env_secrets import secrets_of_env_files
 from outlast._internal.postgres.application.output_times import OutputTimes
 from outlast._internal.postgres.application.output_watch import OutputWatch
 from outlast._internal.postgres.application.preparation import Preparation
@@ -120,12 +120,20 @@ class ProgramSession:
         )
         self._secrets += http_settings.secrets([*settings.login, *settings.http], self._variables)
         self._secrets += secrets_of_program(self._variables, settings.commands)
+        file_secrets = secrets_of_env_files(settings) if settings.argv else []
+        self._secrets += file_secrets
         self._rehearsal = ProgramRehearsal(context, config.name, self._secrets)
         self._preparation = Preparation(self._host, config, settings, self._rehearsal)
         self._start_timeout_s = settings.start_timeout or scaled(_START_TIMEOUT_S)
         self._variables["PATH"] = f"{self._link_client_programs()}:{self._variables['PATH']}"
-        application = worker.Application(
+        application = self._application(file_secrets, is_lab=is_lab)
+        self.env = {**WORKER_ENV, **worker.as_variables(application)}
+
+    def _application(self, file_secrets: list[str], *, is_lab: bool) -> worker.Application:
+        settings = self._settings
+        return worker.Application(
             env=self._variables,
+            file_secrets=file_secrets,
             stated_variables=list(settings.env),
             sidecars={name: list(sidecar) for name, sidecar in settings.sidecars.items()},
             start_timeout_s=self._start_timeout_s,
@@ -142,7 +150,6 @@ class ProgramSession:
             http_timeout_s=settings.http_timeout,
             describes_responses=bool(settings.control),
         )
-        self.env = {**WORKER_ENV, worker.VARIABLE: json.dumps(application)}
 
     @property
     def secrets(self) -> Sequence[str]:

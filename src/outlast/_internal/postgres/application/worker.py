@@ -2,7 +2,7 @@
 
     python -m outlast._internal.postgres.application.worker CONFIG.json [--setup]
 
-The application's environment, set-up and other processes arrive in the environment variable ``OUTLAST_APPLICATION``,
+The application's environment, set-up and other processes arrive in the variables ``OUTLAST_APPLICATION_*``,
 so that they stay out of CONFIG.json. With ``--setup``, the process starts the sidecars and runs the set-up. If there
 are sidecars, it then stays beside the application's own worker, until it gets SIGTERM.
 """
@@ -26,6 +26,7 @@ from pathlib import Path
 from typing import Any, Final, TypedDict
 
 from outlast._internal.base.files import write_atomic
+from outlast._internal.base.secrets.hiding import StatedSecret
 from outlast._internal.base.wording import joined
 from outlast._internal.drill.workloads import WORKLOADS
 from outlast._internal.drill.workloads.config import WorkerConfig
@@ -47,7 +48,9 @@ from outlast._internal.results.history.heartbeat import Heartbeat, handle_signal
 from outlast._internal.results.history.programs import LOAD_SCRIPT
 from outlast._internal.results.history.rehearsal import StageName
 
-VARIABLE: Final = "OUTLAST_APPLICATION"
+_VARIABLE: Final = "OUTLAST_APPLICATION_{}"
+_VARIABLE_CHARS: Final = 100_000
+"""Linux limits each variable to 128 KiB, and this one holds all of the application's."""
 HOSTS_FILE: Final = "application-hosts"
 DRAIN_SUFFIX: Final = ".drain"
 SAMPLES_SUFFIX: Final = ".samples"
@@ -73,6 +76,7 @@ class Application(TypedDict):
     """
 
     env: dict[str, str]
+    file_secrets: list[str]
     stated_variables: list[str]
     sidecars: dict[str, list[Any]]
     start_timeout_s: float
@@ -88,6 +92,24 @@ class Application(TypedDict):
     http_rate_per_s: float
     http_timeout_s: float
     describes_responses: bool
+
+
+def as_variables(application: Application) -> dict[str, str]:
+    """Return the environment variables that pass an application to the worker."""
+    text = json.dumps(application)
+    starts = range(0, len(text), _VARIABLE_CHARS)
+    return {
+        _VARIABLE.format(index): text[start : start + _VARIABLE_CHARS] for index, start in enumerate(starts)
+    }
+
+
+def _take_application() -> Application:
+    """Return the application, and remove it from the environment."""
+    parts: list[str] = []
+    while part := os.environ.pop(_VARIABLE.format(len(parts)), ""):
+        parts.append(part)
+    application: Application = json.loads("".join(parts))
+    return application
 
 
 def _copy_hosts() -> None:
@@ -261,6 +283,7 @@ def _run(config: WorkerConfig, file: Path, application: Application, env: dict[s
     handle_signals(config.ops_folder, f"load worker {config.name}", stopped.set)
     workers: list[ProgramWorker] = []
     secrets = http_settings.secrets([Request(*fields) for fields in application["login"]], env)
+    secrets += map(StatedSecret, application["file_secrets"])
     for index, (label, argv) in enumerate([("", list(config.argv)), *application["processes"].items()]):
         name = _worker_name(config, index)
         first = config.first_process + index * CLIENTS
@@ -331,7 +354,7 @@ def main(arguments: list[str]) -> int:
     """Run the application, or only its sidecars and its set-up commands."""
     file = Path(arguments[0])
     config = WorkerConfig.read(file)
-    application: Application = json.loads(os.environ.pop(VARIABLE))
+    application = _take_application()
     os.environ.pop("OPENBLAS_NUM_THREADS", None)
     if application["runtime"]:
         _mount(config, file, application)

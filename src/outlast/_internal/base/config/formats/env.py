@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Container
+from collections.abc import Container, Iterator
 
-from outlast._internal.base.config.formats.env_syntax import DOUBLE_QUOTED, ESCAPES, env_entries
 from outlast._internal.base.config.formats.templates import placeholder_on_line, unfilled
 from outlast._internal.base.errors import ConfigError
 
+_DOUBLE_QUOTED = r'"(?P<double>(?>(?:[^"\\]|\\.)*))"'
+_ESCAPES = {"n": "\n", "t": "\t", "r": "\r"}
+_ASSIGNMENT = re.compile(r"\s*(?:export\s+)?(?P<key>[A-Za-z_][A-Za-z0-9_.-]*)\s*=(?P<rest>.*)")
+_QUOTED_LINES = re.compile(rf"(?ms)[ \t]*(?:'[^']*+'|{_DOUBLE_QUOTED})[ \t\r]*(?:#[^\n]*)?$")
 _VALUE = re.compile(
     rf"""\s*(?:'(?P<single>[^']*)'           # as it stands
-        |{DOUBLE_QUOTED}                     # with escapes
+        |{_DOUBLE_QUOTED}                    # with escapes
         |(?P<bare>(?!(?<=\s)\#)[^\s'"](?:.*?\S)??)?  # up to a blank before a comment, or the end
         )\s*(?:(?<=\s)\#.*)?""",
     re.VERBOSE | re.DOTALL,
@@ -28,19 +31,13 @@ def parse_env(text: str, *, file: str, wanted: Container[str] | None = None) -> 
             program and gets the value "". Such a key may be repeated, and its quoted value may span lines.
     """
     values: dict[str, tuple[str, int]] = {}
-    for number, line, key, rest, _, _ in env_entries(
-        text,
-        blank=r"\s",
-        key="[A-Za-z_][A-Za-z0-9_.-]*",
-        separator="=",
-        in_single="[^']",
-        after_quote=r"[ \t\r]*(?:#[^\n]*)?$",
-    ):
-        if key is None or rest is None:
+    for number, line, assignment in _statements(text):
+        if assignment is None:
             if placeholder := placeholder_on_line(line, 1):
                 raise unfilled(placeholder, file=file, line=number)
             hint = "write one KEY=value per line"
             raise ConfigError("invalid assignment", file=file, line=number, hint=hint)
+        key, rest = assignment["key"], assignment["rest"]
         if wanted is not None and key not in wanted:
             values.setdefault(key, ("", number))
             continue
@@ -50,6 +47,19 @@ def parse_env(text: str, *, file: str, wanted: Container[str] | None = None) -> 
     return values
 
 
+def _statements(text: str) -> Iterator[tuple[int, str, re.Match[str] | None]]:
+    """Yield the number, the text and any assignment of each line that is not a comment or inside a quoted value."""
+    end = skip_to = 0
+    for number, line in enumerate(text.split("\n"), start=1):
+        start, end = end, end + len(line) + 1
+        if start < skip_to or not line.strip() or line.lstrip().startswith("#"):
+            continue
+        assignment = _ASSIGNMENT.fullmatch(line)
+        if assignment and (quoted := _QUOTED_LINES.match(text, start + assignment.start("rest"))):
+            skip_to = quoted.end()
+        yield number, line, assignment
+
+
 def _value(text: str, file: str, key: str, line: int) -> str:
     match = _VALUE.fullmatch(text)
     if match is None:
@@ -57,7 +67,7 @@ def _value(text: str, file: str, key: str, line: int) -> str:
         raise ConfigError("cannot parse the value", file=file, key=key, line=line, hint=hint)
     value = match["single"]
     if match["double"] is not None:
-        value = re.sub(r"\\(.)", lambda escape: ESCAPES.get(escape[1], escape[1]), match["double"])
+        value = re.sub(r"\\(.)", lambda escape: _ESCAPES.get(escape[1], escape[1]), match["double"])
     value = value if value is not None else match["bare"] or ""
     if any(ord(character) < 32 for character in value):
         raise ConfigError("the value contains a control character", file=file, key=key, line=line)

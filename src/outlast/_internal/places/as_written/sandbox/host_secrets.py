@@ -4,21 +4,15 @@ from __future__ import annotations
 
 import contextlib
 import json
-import re
 from typing import Final
 
-from outlast._internal.base.secrets.hiding import StatedSecret
+from outlast._internal.base.secrets.hiding import StatedSecret, is_log_word
 from outlast._internal.base.secrets.variables import defined_secrets
 from outlast._internal.deployment.hosts import StackHost
 from outlast._internal.lab.hosts.base import Lab
 
 FILE: Final = "secrets.json"
 """The file in a host's directory that holds the result of ``secrets_of``."""
-_LOG_WORDS: Final = re.compile(
-    r"postgres(?:ql)?|patroni|repmgr|pgpool|pgbouncer|haproxy|etcd|barman|replica(?:tion|tor)?|standby|primary|leader"
-    r"|master|cluster|database|monitor|backup|password|secret|token|pass|admin|root|user|test"
-)
-"""Matches the placeholder passwords that logs are full of. Hiding one would reveal it, and destroy the evidence."""
 
 
 def secrets_of(host: StackHost) -> tuple[str, ...]:
@@ -37,4 +31,4 @@ def load(lab: Lab) -> list[str]:
         with contextlib.suppress(FileNotFoundError):  # the clients' host has none of the user's files
             secrets.update(json.loads((host.folder / FILE).read_text()))
     hidden = sorted(secrets.difference(lab.hosts))
-    return [secret if _LOG_WORDS.fullmatch(secret.lower()) else StatedSecret(secret) for secret in hidden]
+    return [secret if is_log_word(secret) else StatedSecret(secret) for secret in hidden]
