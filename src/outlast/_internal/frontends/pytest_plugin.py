@@ -490,7 +490,7 @@ def _setting(text: str, where: str) -> tuple[str, Any]:
         raise pytest.UsageError(f"{where}: expected KEY=VALUE, got {text!r}")
     from outlast._internal.base.config.document import parse_value
 
-    return name, parse_value(value, place=where)
+    return name, parse_value(value, place=where, path=(name,))
 
 
 def _settings(wanted: ClusterRequest, config: pytest.Config) -> dict[str, Any]:

@@ -17,11 +17,13 @@ from pathlib import Path as FilePath
 
 from pydantic import JsonValue
 
+from outlast._internal.base.config.as_typed import stays_as_typed
 from outlast._internal.base.config.formats.base import DEPTH_MAX, TOO_LARGE, TOO_MANY, Lines, Path, ReadError
 from outlast._internal.base.config.formats.base import VALUES_MAX as VALUES_MAX
 from outlast._internal.base.config.formats.syntax_errors import syntax_error
 from outlast._internal.base.config.formats.templates import placeholder_in, placeholder_on_line, unfilled
 from outlast._internal.base.config.formats.text import NOT_UTF8, UNDECODED, decode
+from outlast._internal.base.config.formats.yaml import Unquoted, parse_unresolved
 from outlast._internal.base.config.snapshot import ACTIVE_SNAPSHOT
 from outlast._internal.base.config.user_files import read_bounded
 from outlast._internal.base.errors import ConfigError
@@ -163,11 +165,15 @@ def parse_document(text: str, *, file: str, suffix: str = "", parser: Parser | N
     return Document(plain, {(): Place(file), **{path: Place(file, line) for path, line in lines.items()}})
 
 
-def parse_value(text: str, *, place: str) -> JsonValue:
-    """Return a value given on a command line, read as YAML: ``5s``, ``[a, b]``. Raises ConfigError."""
+def parse_value(text: str, *, place: str, path: Path = ()) -> JsonValue:
+    """Return a value given on a command line, read as YAML: ``5s``, ``[a, b]``. Raises ConfigError.
+
+    Args:
+        path: The setting that gets the value.
+    """
     try:
-        value, lines = _parser(text, ".yaml")(text)
-        return _Plain(lines).value(value, ())
+        value, lines = parse_unresolved(text) if text else (Unquoted("", 1), {})
+        return _Plain(lines, root=path).value(value, ())
     except ReadError as error:
         if placeholder := placeholder_on_line(text, 1, quoted=False):
             raise unfilled(placeholder, file=place, line=None) from error
@@ -220,8 +226,9 @@ def kind_of(value: object) -> str:
 
 def _parser(text: str, suffix: str) -> Parser:
     name = _BY_SUFFIX[suffix] if suffix in _BY_SUFFIX else _format_of(text)
-    # The parser is imported lazily. Most commands only read JSON that Outlast wrote, and the YAML parser is
-    # slow to import.
+    if name == "yaml":
+        return parse_unresolved
+    # The other parsers are imported lazily, because most commands need only one of them.
     module = import_module(f"outlast._internal.base.config.formats.{name}")
     parser: Parser = getattr(module, f"parse_{name}")
     return parser
@@ -239,7 +246,8 @@ def _format_of(text: str) -> str:
 class _Plain:
     """Copies a parsed value into JSON values. It expands aliases and rejects values that JSON cannot represent."""
 
-    def __init__(self, lines: Lines, *, allow_undecoded: bool = False) -> None:
+    def __init__(self, lines: Lines, *, allow_undecoded: bool = False, root: Path = ()) -> None:
+        self._root = root
         self._lines = lines
         self._allow_undecoded = allow_undecoded
         self._left = VALUES_MAX
@@ -250,6 +258,8 @@ class _Plain:
             raise ReadError(TOO_MANY)
         if len(path) > DEPTH_MAX:
             raise self._error(f"nested more than {DEPTH_MAX} levels deep", path)
+        if isinstance(value, Unquoted):
+            value = value.text if stays_as_typed((*self._root, *path), value.text) else value.resolved()
         match value:
             case None | bool():
                 return value

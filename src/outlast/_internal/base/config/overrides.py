@@ -50,7 +50,7 @@ def parse_override(text: str) -> Override:
         raise ConfigError(
             "unknown setting", file=place, key=path[0], hint=did_you_mean(path[0], known_keys())
         )
-    return Override(path, parse_value(match["value"], place=place), text)
+    return Override(path, parse_value(match["value"], place=place, path=path), text)
 
 
 def split_overrides(texts: Iterable[str]) -> tuple[tuple[str, ...], tuple[str, ...]]:

@@ -115,7 +115,9 @@ def yaml_text(document: Mapping[str, JsonValue]) -> str:
     yaml.width = (
         sys.maxsize
     )  # _laid_out decides what fits on a line; the emitter corrupts strings that it wraps
-    entries = {key: _laid_out(value, len(key)) for key, value in document.items()}
+    entries = {
+        key: _laid_out(value, len(key), is_verbatim=key == "workload") for key, value in document.items()
+    }
     yaml.dump(CommentedMap(entries), out)
     return out.getvalue()
 
@@ -127,16 +129,17 @@ def _without_role(member: JsonValue) -> JsonValue:
     )
 
 
-def _laid_out(value: JsonValue, indent: int, *, whole: bool = True) -> object:
+def _laid_out(value: JsonValue, indent: int, *, whole: bool = True, is_verbatim: bool = False) -> object:
     """Choose the YAML style of a value: flow style if it is simple and fits on one line, otherwise block style.
 
     Args:
         whole: Keep this mapping's empty entries, which may override a default. Only the items of a list, such as
             nodes and timeline entries, omit their empty fields.
+        is_verbatim: Keep the empty fields of such items too, because the user's program gets them.
     """
     if isinstance(value, Mapping):
         entries = {
-            key: _laid_out(inner, indent + len(key))
+            key: _laid_out(inner, indent + len(key), is_verbatim=is_verbatim)
             for key, inner in value.items()
             if whole or inner not in (None, {}, [], "")
         }
@@ -144,7 +147,7 @@ def _laid_out(value: JsonValue, indent: int, *, whole: bool = True) -> object:
         inners = list(entries.values())
         chars = sum(len(f"{key}: {inner}, ") for key, inner in entries.items())
     elif isinstance(value, list):
-        inners = [_laid_out(inner, indent, whole=False) for inner in value]
+        inners = [_laid_out(inner, indent, whole=is_verbatim, is_verbatim=is_verbatim) for inner in value]
         block = CommentedSeq(inners)
         chars = sum(len(f"{inner}, ") for inner in inners)
     else:

@@ -12,7 +12,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from copy import deepcopy
-from typing import Any
+from typing import Any, NamedTuple
 
 from outlast._internal.base.config.formats.base import (
     DEPTH_MAX,
@@ -33,6 +33,36 @@ _INT = re.compile(r"[-+]?[0-9]+|0o[0-7]+|0x[0-9a-fA-F]+")
 _FLOAT = re.compile(
     r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?|[-+]?\.(inf|Inf|INF)|\.(nan|NaN|NAN)"
 )
+
+
+class Unquoted(NamedTuple):
+    """A plain scalar, whose type is not decided yet."""
+
+    text: str
+    line: int
+
+    def resolved(self, *, octal: bool = False) -> object:
+        """Return the value in the core schema. Raises ReadError."""
+        text = self.text
+        if text in _NULL:
+            return None
+        if text in _BOOL:
+            return _BOOL[text]
+        if _INT.fullmatch(text):
+            if len(text) > INT_DIGITS_MAX:
+                raise ReadError(TOO_LARGE, self.line)
+            if octal and re.fullmatch("0[0-7]+", text):
+                return int(text, 8)
+            return int(text, 0) if text[:2] in ("0o", "0x") else int(text)
+        if _FLOAT.fullmatch(text):
+            return float(text.lower().replace(".inf", "inf").replace(".nan", "nan"))
+        return text
+
+
+@parsed_once
+def parse_unresolved(text: str) -> tuple[object, Lines]:
+    """Like ``parse_yaml``, but each plain scalar is an ``Unquoted``. Callers share the result."""
+    return _Builder(_events(text, is_foreign=False), tags=False, repeated=None, resolves=False).document()
 
 
 def parse_yaml(
@@ -91,7 +121,15 @@ def _events(text: str, *, is_foreign: bool) -> Iterator[Any]:
 
 
 class _Builder:
-    def __init__(self, events: Iterator[Any], *, tags: bool, repeated: list[tuple[str, int]] | None) -> None:
+    def __init__(
+        self,
+        events: Iterator[Any],
+        *,
+        tags: bool,
+        repeated: list[tuple[str, int]] | None,
+        resolves: bool = True,
+    ) -> None:
+        self._resolves = resolves
         self._events = events
         self._tags = tags
         self._repeated = repeated
@@ -130,7 +168,7 @@ class _Builder:
             raise ReadError(f"nested more than {DEPTH_MAX} levels deep", _line(event))
         value: object
         if _kind(event) == "Scalar":
-            value = _scalar(event, octal=self._tags)
+            value = self._scalar(event)
         elif _kind(event) == "MappingStart":
             value = self._mapping(path)
         else:
@@ -138,6 +176,13 @@ class _Builder:
         if event.anchor is not None:
             self._anchors[event.anchor] = value
         return value
+
+    def _scalar(self, event: Any) -> object:
+        """Return a scalar's value. Quoted and block scalars are strings."""
+        if not event.implicit[0]:
+            return event.value
+        unquoted = Unquoted(event.value, _line(event))
+        return unquoted.resolved(octal=self._tags) if self._resolves else unquoted
 
     def _mapping(self, path: Path) -> dict[str, object]:
         mapping: dict[str, object] = {}
@@ -214,24 +259,3 @@ def _kind(event: Any) -> str:
 
 def _line(event: Any) -> int:
     return int(event.start_mark.line) + 1
-
-
-def _scalar(event: Any, *, octal: bool) -> object:
-    """Return a scalar's value. Quoted and block scalars are strings, and plain ones follow the core schema."""
-    text: str = event.value
-    plain = event.implicit[0]
-    if not plain:
-        return text
-    if text in _NULL:
-        return None
-    if text in _BOOL:
-        return _BOOL[text]
-    if _INT.fullmatch(text):
-        if len(text) > INT_DIGITS_MAX:
-            raise ReadError(TOO_LARGE, _line(event))
-        if octal and re.fullmatch("0[0-7]+", text):
-            return int(text, 8)
-        return int(text, 0) if text[:2] in ("0o", "0x") else int(text)
-    if _FLOAT.fullmatch(text):
-        return float(text.lower().replace(".inf", "inf").replace(".nan", "nan"))
-    return text
