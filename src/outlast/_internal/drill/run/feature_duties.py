@@ -324,4 +324,5 @@ def _proof(state: FeatureState, label: str = "") -> HostDuty:
     """Return the duty of a feature in which a probe found nothing wrong."""
     if state.is_assumed:
         return replace(_duty(state, state.detail), is_testable=False)
-    return _duty(state, "").as_proved(state.detail, f"{state.name}: {state.detail}", label=label)
+    evidence = state.evidence or f"{state.name}: {state.detail}"
+    return _duty(state, "").as_proved(state.detail, evidence, label=label)

@@ -110,12 +110,9 @@ async def after_recovery(primary: PrimarySession, since_ns: int, old_primary: st
             f"{primary.name} reports no archived WAL since its promotion; grant pg_monitor to check its archiver"
         )
     if first.has_worked_since(since_ns):
-        return _state(primary)
+        return _working(primary, first)
     if first.is_idle and not primary.may_switch_wal:
-        if first.archived_ago_s is not None:
-            return _state(primary)
-        detail = f"no WAL waits on {primary.name}, but it reports no archived file either"
-        return replace(_state(primary), detail=detail, is_assumed=True)
+        return _working(primary, first)
     if primary.may_switch_wal:
         await _wake(primary, first)
     return await _awaited(primary, since_ns)
@@ -156,7 +153,15 @@ async def _awaited(primary: PrimarySession, since_ns: int, failures_max: int | N
         if has_failed_again or now_ns() > deadline:
             return _troubled(primary, archiver)
         await asyncio.sleep(POLL_S)
-    return _state(primary)
+    return _working(primary, archiver)
+
+
+def _working(primary: PrimarySession, archiver: _Archiver) -> FeatureState:
+    if archiver.archived_ago_s is None:
+        detail = f"no WAL waits on {primary.name}, but it reports no archived file either"
+        return replace(_state(primary), detail=detail, is_assumed=True)
+    evidence = f"pg_stat_archiver on {primary.name} shows a file that was archived {archiver.archived_ago_s:.1f} s ago"
+    return replace(_state(primary), evidence=evidence)
 
 
 def _troubled(primary: PrimarySession, archiver: _Archiver) -> FeatureState:

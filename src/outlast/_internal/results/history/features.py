@@ -90,6 +90,7 @@ class FeatureState:
         is_required: Whether the user's files promise this broken feature, and no limit of the lab explains its state.
         lab_limit: What the lab lacks to use this broken port, database or login, or "".
         sources: For a named consumer, the node of each of its connections.
+        evidence: What a query returned about a working feature, if that adds to ``detail``.
         is_assumed: Whether the feature shows no error, but was not seen to work either. That proves no duty.
     """
 
@@ -105,6 +106,7 @@ class FeatureState:
     is_required: bool = False
     lab_limit: str = ""
     sources: tuple[str, ...] = ()
+    evidence: str = ""
     is_assumed: bool = False
 
 
