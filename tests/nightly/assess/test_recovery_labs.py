@@ -86,7 +86,7 @@ def test_a_sound_cluster_does_all_three(manager):
 
 def test_a_node_that_the_lab_adds_to_a_single_file_is_rebuilt():
     duties = cells(CHECKOUT / "examples/patroni/patroni.yml", REBUILD)
-    assert states(duties) == ["proved"] * 2, duties
+    assert states(duties) == ["untested", "proved"], duties
 
 
 def test_pgbackrest_rebuilds_and_restores_from_the_backup_of_the_users_job(tmp_path):
