@@ -14,8 +14,12 @@ spec:
         What pip installs, such as a directory, a wheel or the URL of your copy of the repository.
         By default, the copy in .ci/outlast, or else in vendor/outlast
       default: ""
+    stage:
+      description: The stage of the job. It must be among your pipeline's stages, if you list them
+      default: test
 ---
 survives:
+  stage: $[[ inputs.stage ]]
   image: python:3.12-bookworm
   timeout: 1h
   variables:

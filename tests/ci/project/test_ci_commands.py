@@ -97,6 +97,14 @@ def test_a_job_keeps_no_report_of_an_earlier_one(job):
     assert {file.name for file in job.reports.iterdir()} == {"verdicts.md", "verdicts.txt"}
 
 
+def test_the_gitlab_job_takes_its_stage_from_an_input():
+    header, jobs = YAML(typ="safe").load_all(CHECKOUT / "templates/survives.yml")
+    assert (jobs["survives"]["stage"], header["spec"]["inputs"]["stage"]["default"]) == (
+        "$[[ inputs.stage ]]",
+        "test",
+    )
+
+
 def test_output_stays_in_its_code_block(job):
     arguments(job, run="'a\n```\n\n# b\r<b>'")
     assert [token.type for token in MarkdownIt().parse(job.summary.read_text())] == ["code_block"]

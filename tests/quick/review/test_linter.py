@@ -92,7 +92,7 @@ def test_sarif_has_each_finding_at_its_line():
         "artifactLocation": {"uri": "haproxy.cfg"},
         "region": {"startLine": 2},
     }
-    assert results["single-proxy"]["suppressions"] == [{"kind": "external"}]
+    assert "single-proxy" not in results and "single-proxy" in review("--sarif", "-").out
     assert {rule["id"] for rule in run["tool"]["driver"]["rules"]} == set(results)
     assert json.loads(review("--sarif", "-", "--ignore", "single-proxy").out)["runs"] == [run]
 

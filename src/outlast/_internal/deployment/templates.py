@@ -15,6 +15,8 @@ from outlast._internal.base.wording import sentence
 
 TEMPLATES_FILE: Final = "rendered-from.json"
 """The name of the file, next to ``hosts``, that maps the relative path of each rendered file to its template."""
+PLAYBOOK_KEY: Final = ""
+"""The key under which that file names the playbook."""
 FOR_RENDERED_FILES: Final = (
     "The patch is for the files that Ansible rendered, so do not apply it to your project."
 )
@@ -29,22 +31,29 @@ def is_rendered(file: str) -> bool:
 
 def template_of(file: str) -> str:
     """Return the template or the task from which a file was rendered, or ""."""
+    return _source_of(file, of_playbook=False)
+
+
+def _source_of(file: str, *, of_playbook: bool) -> str:
     path = Path(file).absolute()
-    for directory in path.parents:
+    for directory in (path, *path.parents):
         with contextlib.suppress(OSError, ValueError, AttributeError, ConfigError):
             if (directory / TEMPLATES_FILE).is_file():
                 templates = json.loads(read_bounded(directory / TEMPLATES_FILE, _BYTES_MAX))
-                return str(templates.get(str(path.relative_to(directory)), ""))
+                return str(
+                    templates.get(PLAYBOOK_KEY if of_playbook else str(path.relative_to(directory)), "")
+                )
     return ""
 
 
 def place_in_project(file: str, line: int | None) -> tuple[str, int | None]:
-    """Return the template or the task behind a line of a rendered file. Any other place is returned as it is."""
+    """Return the template, the task or else the playbook behind a rendered line. Any other place stays as it is."""
     template = template_of(file)
     task = _TASK.fullmatch(template)
     source = Path(task[1] if task else template)
     if not source.is_file():
-        return file, line
+        playbook = _source_of(file, of_playbook=True)
+        return (playbook, None) if os.path.isfile(playbook) else (file, line)  # noqa: PTH113
     if task:
         return str(source), int(task[2])
     try:

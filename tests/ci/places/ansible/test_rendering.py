@@ -217,6 +217,10 @@ def test_a_review_and_its_sarif_name_the_template_and_print_no_secret():
         "artifactLocation": {"uri": TEMPLATE_FILE},
         "region": {"startLine": 7},
     }
+    places = [result["locations"][0]["physicalLocation"] for result in results]
+    assert {place["artifactLocation"]["uri"] for place in places} == {TEMPLATE_FILE, "site.yml"}
+    rules = [result["ruleId"] for result in results]
+    assert len(rules) == len(set(rules)) and "/rendered/" not in Path("log").read_text()
 
 
 def test_a_fix_says_that_its_patch_is_for_the_rendered_file():

@@ -19,7 +19,7 @@ from outlast._internal.base.wording import joined
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.loose.saving import save
 from outlast._internal.deployment.services import SERVERS, running, with_units
-from outlast._internal.deployment.templates import TEMPLATES_FILE
+from outlast._internal.deployment.templates import PLAYBOOK_KEY, TEMPLATES_FILE
 from outlast._internal.lab.hosts.state import cache_folder
 from outlast._internal.places.ansible.doubts import Doubts
 from outlast._internal.places.ansible.guest.journal import HOSTS
@@ -47,7 +47,8 @@ class RenderedPlaybook:
     def save(self, directory: str) -> None:
         """Save the hosts in a new directory. Raises ConfigError."""
         save(self.stack, directory)
-        write_private(Path(directory, TEMPLATES_FILE), json.dumps(self.templates, indent=1))
+        sources = {PLAYBOOK_KEY: self.stack.origin, **self.templates}
+        write_private(Path(directory, TEMPLATES_FILE), json.dumps(sources, indent=1))
         for host in self.stack.hosts:
             for path in host.empty_directories:
                 place = Path(directory, host.name + os.path.normpath(f"/{path.lstrip('/')}"))

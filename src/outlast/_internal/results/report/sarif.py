@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, Final, NamedTuple
 from urllib.parse import quote
 
 from outlast import __version__
@@ -14,31 +15,45 @@ from outlast._internal.results.history.assessment import AssessedFinding, Findin
 from outlast._internal.results.history.diagnosis import SuspectLine
 from outlast._internal.results.history.review import FileReviews, ReviewItem
 
+_LEVELS: Final = ("error", "warning", "note")
+_SENTENCE_END: Final = re.compile(r"(?<=\.) (?=[A-Z])")
+_RENDERED_DIRECTORY: Final = re.compile(r"(?<!\S)\S*/rendered/[0-9a-f]+/[^/\s]+/")
+"""Matches the directory in Outlast's cache that holds a playbook's hosts. It is gone when the CI job ends."""
+
 Locator = Callable[[str, int | None], tuple[str, int | None]]
+
+
+class _Alert(NamedTuple):
+    """A finding at a line that the user can edit."""
+
+    rule: str
+    level: str
+    place: tuple[str, int | None]
+    summary: str
+    explanations: tuple[str, ...]
+    cluster: str = ""
+    replay: str = ""
 
 
 def sarif_of(
     review: FileReviews, titles: Mapping[str, str], locate: Locator, findings: Sequence[AssessedFinding] = ()
 ) -> dict[str, Any]:
-    """Return a SARIF log with a result for each item of the review, and for each suspect line of a finding.
+    """Return a SARIF log with the items of the review, and the suspect lines of each finding.
+
+    What the user ignores is left out, because GitHub opens an alert even for a result with ``suppressions``.
 
     Args:
         titles: The title of each rule and of each kind of finding, by name.
         locate: Returns the file and the line that the user would edit to change a line.
     """
-    results = [
-        *(_result(item, locate) for item in review.items),
-        *(
-            _result(item, locate) | {"suppressions": [{"kind": "external"}]}
-            for item in review.ignored_by_option
-        ),
-        *(
-            _result(item, locate) | {"suppressions": [{"kind": "inSource"}]}
-            for item in review.ignored_by_comment
-        ),
-    ]
+    alerts = [_item_alert(item, locate) for item in review.items]
     for finding in findings:
-        results += [_suspect_result(finding, suspect, locate) for suspect in finding.suspects]
+        alerts += [_suspect_alert(finding, suspect, locate) for suspect in finding.suspects]
+    # One line of a template is rendered for several hosts.
+    alike: dict[object, list[_Alert]] = {}
+    for alert in alerts:
+        alike.setdefault((alert.rule, alert.place, alert.replay), []).append(alert)
+    results = list(map(_result, alike.values()))
     rules = [_rule(name, titles) for name in sorted({result["ruleId"] for result in results})]
     driver = {"name": "Outlast", "version": __version__, "rules": rules}
     return {
@@ -56,17 +71,28 @@ def _rule(name: str, titles: Mapping[str, str]) -> dict[str, Any]:
     return {"id": name, "shortDescription": {"text": titles.get(name, name)}, "help": {"text": advice}}
 
 
-def _result(item: ReviewItem, locate: Locator) -> dict[str, Any]:
+def _result(alerts: Sequence[_Alert]) -> dict[str, Any]:
+    """Return one result for the alerts of one rule at one line. It has each of their sentences once."""
+    first = alerts[0]
+    clusters = ", ".join(dict.fromkeys(alert.cluster for alert in alerts))
+    summaries = [alert.summary for alert in alerts]
+    explanations = [text for alert in alerts for text in alert.explanations]
     return {
-        "ruleId": item.rule,
-        "level": item.severity,
-        "message": _message(item.summary, item.consequence, item.correction, item.cost),
-        "locations": [_location(*locate(item.file, item.line))],
-        "properties": {"cluster": item.cluster},
+        "ruleId": first.rule,
+        "level": min((alert.level for alert in alerts), key=_LEVELS.index),
+        "message": _message([*summaries, *explanations]),
+        "locations": [_location(*first.place)],
+        "properties": {"reproduce": first.replay} if first.replay else {"cluster": clusters},
     }
 
 
-def _suspect_result(finding: AssessedFinding, suspect: SuspectLine, locate: Locator) -> dict[str, Any]:
+def _item_alert(item: ReviewItem, locate: Locator) -> _Alert:
+    place = locate(item.file, item.line)
+    explanations = (item.consequence, item.correction, item.cost)
+    return _Alert(item.rule, item.severity, place, item.summary, explanations, cluster=item.cluster)
+
+
+def _suspect_alert(finding: AssessedFinding, suspect: SuspectLine, locate: Locator) -> _Alert:
     """Return an error for a line that is proved to be the cause, and a warning for any other suspect."""
     if suspect.is_proved:
         level = "error"
@@ -74,17 +100,14 @@ def _suspect_result(finding: AssessedFinding, suspect: SuspectLine, locate: Loca
     else:
         level = "warning"
         proof = "This line is a suspect, but is not proved to be the cause"
-    return {
-        "ruleId": finding.kind.value,
-        "level": level,
-        "message": _message(finding.failure, finding.summary, proof, suspect.reason or finding.cause),
-        "locations": [_location(*locate(suspect.file, suspect.line))],
-        "properties": {"reproduce": finding.replay},
-    }
+    place = locate(suspect.file, suspect.line)
+    explanations = (finding.summary, proof, suspect.reason or finding.cause)
+    return _Alert(finding.kind.value, level, place, finding.failure, explanations, replay=finding.replay)
 
 
-def _message(*texts: str) -> dict[str, str]:
-    return {"text": " ".join(sentence(text) for text in texts if text)}
+def _message(texts: Sequence[str]) -> dict[str, str]:
+    sentences = [part for text in texts if text for part in _SENTENCE_END.split(sentence(text))]
+    return {"text": _RENDERED_DIRECTORY.sub("", " ".join(dict.fromkeys(sentences)))}
 
 
 def _location(file: str, line: int | None) -> dict[str, Any]:

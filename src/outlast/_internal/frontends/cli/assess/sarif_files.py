@@ -44,7 +44,7 @@ def write_assessment_sarif(assessment: Assessment, review: FileReviews | None, f
     """Write the log of an assessment, with the suspect lines of each finding that fails it. Raises ConfigError.
 
     Args:
-        review: The review that preceded the runs, if there was one. It also has the items that the user ignores.
+        review: The review that preceded the runs, if there was one.
     """
     # Imported here, so that --review-only starts much faster.
     from outlast._internal.assess.report.findings import fails
