@@ -76,6 +76,23 @@ def test_a_sound_cluster_has_no_finding(text):
     assert found_in(text) == {}
 
 
+@pytest.mark.parametrize(
+    ("text", "name", "reported", "advice"),
+    [
+        (CLOUDNATIVE, "log_lock_wait", ("unknown-parameter", "error"), "log_lock_waits"),
+        (CLOUDNATIVE, "vendor_feature", ("unknown-parameter", "warning"), "a known one"),
+        (f"{ZALANDO}---\n{ZALANDO_OPERATOR}", "log_lock_wait", ("misspelt-key", "warning"), "log_lock_waits"),
+    ],
+    ids=["typo", "vendor", "patroni-drops-it"],
+)
+def test_an_unknown_parameter_is_reported_at_its_line(text, name, reported, advice):
+    added = f'    parameters:\n      {name}: "on"\n      pgaudit.log: all\n'
+    write({"db.yaml": text.replace("    parameters:\n", added, 1)})
+    (item,) = review_clusters(["db.yaml"]).items
+    assert (item.rule, item.severity) == reported and advice in item.correction
+    assert name in Path("db.yaml").read_text().splitlines()[item.line - 1]
+
+
 def test_the_defaults_of_cloudnative_are_only_trade_offs():
     write({"db.yaml": DEFAULT})
     items = review_clusters(["db.yaml"]).items

@@ -12,10 +12,11 @@ from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.nodes import DatabaseNode
 from outlast._internal.deployment.model.parameter_types import is_newer_than_table, parameter_types
 from outlast._internal.deployment.model.parameters import ServerParameters
+from outlast._internal.deployment.operators.patroni import PatroniOperatedCluster
 from outlast._internal.results.history.duties import TAKES_OVER
 from outlast._internal.review.comparing import closest
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
-from outlast._internal.review.rules.deployment.shared import LISTEN_ADDRESS, SYNTAX
+from outlast._internal.review.rules.deployment.shared import LISTEN_ADDRESS, MISSPELT_KEY, SYNTAX
 from outlast._internal.review.subjects import each_node, each_server, each_server_and_monitor
 
 _FORMER_NAMES: Final = ("sort_mem", "vacuum_mem", "ssl_ecdh_curve")
@@ -51,11 +52,13 @@ def check_syntax(deployment: Deployment) -> Iterator[Problem]:
     ),
 )
 def check_names(deployment: Deployment) -> Iterator[Problem]:
-    """Report unknown parameters in PostgreSQL's own files. Extensions' names, which have a dot, are skipped."""
+    """Report unknown parameters that reach PostgreSQL. Extensions' names, which have a dot, are skipped."""
     known = parameter_types()
+    is_filtered = isinstance(deployment.operated, PatroniOperatedCluster)
+    kinds = ("postgresql",) if is_filtered else ("postgresql", MANIFEST)
     for server in deployment.all_parameter_sets:
         for name, at in server.settings.entries.items():
-            if at.kind != "postgresql" or not name.isidentifier() or name in _FORMER_NAMES:
+            if at.kind not in kinds or not name.isidentifier() or name in _FORMER_NAMES:
                 continue
             if name in _GONE_BEFORE_TABLE and server.is_older_than(10):
                 continue
@@ -74,6 +77,16 @@ def check_names(deployment: Deployment) -> Iterator[Problem]:
                 is_removed = any(form.since <= (server.version or 0) for form in known[name])
                 words = {"version": f" {server.version}", "right": "its equivalent in this version"}
                 yield Problem(at, words, is_certain=is_removed and all(form.until for form in known[name]))
+
+
+@MISSPELT_KEY
+def check_operated_spelling(deployment: Deployment) -> Iterator[Problem]:
+    """Report a misspelt parameter in the manifest of an operator that runs Patroni, which drops unknown parameters."""
+    if isinstance(deployment.operated, PatroniOperatedCluster):
+        known = parameter_types()
+        for name, at in deployment.operated.server_parameters.settings.entries.items():
+            if name.isidentifier() and name not in known and (right := closest(name, known)):
+                yield Problem(at, {"right": right}, is_certain=False)
 
 
 @ReviewRule(
