@@ -101,3 +101,22 @@ def test_ids_settle_uncertain_commits_only_for_the_rows_that_they_cover():
     assert history_of(SOUND, ids=IdComparison(9, 9)).programs[0].unchecked == ()
     (unchecked,) = history_of(SOUND + DOUBTFUL, ids=IdComparison(9, 9)).programs[0].unchecked
     assert "stored_ids does not cover" in unchecked
+
+
+def test_responses_settle_uncertain_commits_only_if_all_were_compared():
+    history = history_of(SOUND + DOUBTFUL, ids=IdComparison(9, 9, is_partial=True))
+    assert ProgramLosses("command").check(history, 0).verdict == "unknown"
+
+
+@pytest.mark.parametrize(
+    ("transactions", "answered_s", "window"),
+    [
+        (SOUND + DOUBTFUL, (7, 7), (7, 7)),
+        (SOUND + LOST, (6, 6.5), (5, 6.9)),
+        (SOUND + LOST, (6, 25), (6, 25)),
+    ],
+)
+def test_the_period_of_a_loss_covers_the_successes_without_rows(transactions, answered_s, window):
+    ids = IdComparison(9, 11, 2, 0, ("7", "8"), missing_between_ns=tuple(map(ns, answered_s)))
+    details = ProgramLosses("command").check(history_of(transactions, ids=ids), 0).evidence[0].details
+    assert (details["lost_from_s"], details["lost_until_s"]) == pytest.approx(window)

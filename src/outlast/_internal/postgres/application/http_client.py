@@ -12,7 +12,7 @@ import json
 import queue
 import threading
 import zlib
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -38,6 +38,13 @@ from outlast._internal.results.history.rehearsal import StageName
 
 _FINISH_NS: Final = NS_PER_S
 """How long the requests that are in flight may still take when the workload ends."""
+_FIRST_UNSENT: Final = 9
+_UNSENT_EVERY: Final = 53
+
+
+def _request_numbers() -> Iterator[int]:
+    """Count from 1, but leave out a few numbers. Those gaps tell stored request numbers from a serial column."""
+    return (number for number in itertools.count(1) if number % _UNSENT_EVERY != _FIRST_UNSENT)
 
 
 class HttpStart(NamedTuple):
@@ -110,10 +117,10 @@ class HttpClient:
             if not start.result():
                 return
             due_ns = now_ns()
-            for number in itertools.count(1):
+            for turn, number in enumerate(_request_numbers()):
                 if self._stopped.is_set():
                     break
-                self._send(number)
+                self._send(turn % len(self._requests), number)
                 # If Outlast itself was delayed, skip the missed requests instead of sending them in a burst.
                 due_ns = max(due_ns + self._interval_ns, now_ns())
                 self._collect(due_ns)
@@ -140,8 +147,7 @@ class HttpClient:
                 return False
         return True
 
-    def _send(self, number: int) -> None:
-        key = (number - 1) % len(self._requests)
+    def _send(self, key: int, number: int) -> None:
         if self._is_paused(key):
             return
         exchange = Exchange(self._requests[key], self._login.visitor(number), self._timeout_s)

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import math
 import re
 import shutil
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from http import HTTPStatus
 from pathlib import Path
 from typing import Final
 from urllib.parse import quote
@@ -34,6 +36,7 @@ from outlast._internal.postgres.application import (
 )
 from outlast._internal.postgres.application.activity import ActivityWatch
 from outlast._internal.postgres.application.env_secrets import secrets_of_env_files
+from outlast._internal.postgres.application.id_check import IdCheck
 from outlast._internal.postgres.application.output_times import OutputTimes
 from outlast._internal.postgres.application.output_watch import OutputWatch
 from outlast._internal.postgres.application.preparation import Preparation
@@ -41,6 +44,7 @@ from outlast._internal.postgres.application.primary_name import PrimaryName
 from outlast._internal.postgres.application.program_start import ProgramStart
 from outlast._internal.postgres.application.recorded import attempts, own_attempts, reported_ns, with_commits
 from outlast._internal.postgres.application.rehearsal import ProgramRehearsal
+from outlast._internal.postgres.application.request_numbers import NumberedRequests, not_compared
 from outlast._internal.postgres.application.request_writes import shows_work
 from outlast._internal.postgres.application.settings import ProgramSettings
 from outlast._internal.postgres.application.tables import Tables
@@ -51,7 +55,7 @@ from outlast._internal.postgres.endpoint import endpoint_of
 from outlast._internal.results.checkers.causes.symptoms import first_fault_ns
 from outlast._internal.results.history.history import History
 from outlast._internal.results.history.http import last_steady_ns
-from outlast._internal.results.history.op import Ops, Outcome
+from outlast._internal.results.history.op import NEVER, Ops, Outcome
 from outlast._internal.results.history.programs import (
     OUTPUT_FILE,
     IdComparison,
@@ -106,7 +110,8 @@ class ProgramSession:
             request.key: worker.pause_file(self._drain_file, request.key)
             for request in settings.writing_requests
         }
-        self._is_drained = True
+        self._is_drained = self._are_requests_drained = True
+        self._id_check = IdCheck(self._cluster, settings)
         self._proved_changes: RequestChanges = ()
         self._awaits_parts = False
         """Whether to wait for each of the program's activities to recover.
@@ -126,10 +131,11 @@ class ProgramSession:
         self._preparation = Preparation(self._host, config, settings, self._rehearsal)
         self._start_timeout_s = settings.start_timeout or scaled(_START_TIMEOUT_S)
         self._variables["PATH"] = f"{self._link_client_programs()}:{self._variables['PATH']}"
-        application = self._application(file_secrets, is_lab=is_lab)
-        self.env = {**WORKER_ENV, **worker.as_variables(application)}
+        self._application = self._for_worker(file_secrets, is_lab=is_lab)
+        self._application_file = self._drain_file.with_suffix(worker.APPLICATION_SUFFIX)
+        self.env = dict(WORKER_ENV)
 
-    def _application(self, file_secrets: list[str], *, is_lab: bool) -> worker.Application:
+    def _for_worker(self, file_secrets: list[str], *, is_lab: bool) -> worker.Application:
         settings = self._settings
         return worker.Application(
             env=self._variables,
@@ -179,10 +185,12 @@ class ProgramSession:
         if not isinstance(self._cluster, ConfinesLoad):
             outside_sockets.require_blocking(self._host.folder)
         self._rehearsal.begin()
+        write_private(self._application_file, json.dumps(self._application))
         await self._preparation.run(self.env)
         if self._settings.setup:
             await wait_until_healthy(self._cluster, _CATCH_UP_S, frozenset())
         await sql_checks.check_queries(self._cluster, primary, self._config.workload, self._settings)
+        await self._id_check.note_earlier_ids(primary)
         self._rehearsal.forget_server_errors()  # those of the set-up, and of the queries just tried
         self._output_times.start()
         if self._watch:
@@ -313,18 +321,22 @@ class ProgramSession:
             return
         if settings.http:
             self._drain_file.touch()
-            await self._drained(primary, _OWN_WORKERS_S)
+            self._are_requests_drained = await self._drained(primary, _OWN_WORKERS_S)
         if settings.processes:
             self._drain_file.write_text("stop the main process")
-            self._is_drained = await self._drained(primary, _OTHER_WORKERS_S)
+            self._is_drained = self._are_requests_drained = await self._drained(primary, _OTHER_WORKERS_S)
 
     async def _drained(self, primary: str, timeout_s: float) -> bool:
+        async def outstanding() -> tuple[int, str]:
+            ops = self._recent_ops()
+            return await self._id_check.outstanding(primary, self._acked_ids(ops), self._requests(ops))
+
         activity = self._activity
         return await sql_checks.wait_until_drained(
             self._cluster,
             primary,
             self._settings,
-            lambda: self._acked_ids(self._recent_ops()),
+            outstanding,
             pause_ns=max((slack for _, slack in activity.last_seen()), default=0) if activity else 0,
             timeout_s=timeout_s,
             cpu_wait_s=lambda: sum(activity.cpu_waits()) if activity else 0.0,
@@ -347,6 +359,7 @@ class ProgramSession:
 
     async def stop(self) -> None:
         """Stop the sidecars and the watching of the servers, and store the program's output."""
+        self._application_file.unlink(missing_ok=True)
         await self._preparation.stop()
         if self._activity and self._printed:
             await self._activity.stop()
@@ -401,14 +414,36 @@ class ProgramSession:
                 for invariant in settings.invariants.items()
             ]
             record = replace(record, invariants=tuple(invariants))
-            if settings.stored_ids:
-                ids = await sql_checks.compare_ids(
-                    cluster, node, settings.stored_ids, self._acked_ids(history.ops)
-                )
-                if ids.missing and not self._is_drained:
-                    ids = IdComparison(error=f"your workers were still storing {ids.missing:,} missing IDs")
-                record = replace(record, ids=ids)
+        record = await self._with_ids(record, history, measured)
         return await asyncio.to_thread(with_commits, history, self._config, record, measured)
+
+    async def _with_ids(self, record: ProgramRecord, history: History, measured: Measured) -> ProgramRecord:
+        """Add the comparison of the acknowledged IDs and the successful requests with the stored IDs."""
+        own_ids, ids, rows = self._acked_ids(history.ops), None, None
+        if self._settings.stored_ids and history.final is not None:
+            commits = measured.transactions if self._watch else None
+            unlogged = self._watch.tables.unlogged if self._watch else ()
+            ids, rows = await self._id_check.read(history.final.primary, own_ids, commits, unlogged)
+        fault_ns = first_fault_ns(history) if history.faults else NEVER
+        responses = self._requests(history.ops).compare(rows, fault_ns)
+        if ids is not None:
+            ids = responses.added_to(ids, set(own_ids))
+            is_stopped_early = not self._is_drained or (responses.missing and not self._are_requests_drained)
+            if ids.missing and is_stopped_early:
+                ids = IdComparison(error=f"your workers were still storing {ids.missing:,} missing IDs")
+        unchecked = responses.unchecked
+        if self._settings.has_load_script and not own_ids:
+            unchecked = [not_compared("the load script", "Outlast does not see them")]
+        return replace(record, ids=ids, unchecked=(*record.unchecked, *unchecked))
+
+    def _requests(self, ops: Ops) -> NumberedRequests:
+        must_write = {request.key for request in self._settings.writing_requests}
+        queued = [
+            key
+            for key, survey in self._rehearsal.surveys.items()
+            if survey.status == HTTPStatus.ACCEPTED or key not in must_write
+        ]
+        return NumberedRequests(ops, self._config.workload, self._settings, queued)
 
     def _acked_ids(self, ops: Ops) -> Sequence[str]:
         if pattern := self._settings.acked_ids:

@@ -6,10 +6,11 @@ Each query runs in a read-only transaction, as the application's user.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections import Counter
-from collections.abc import Callable, Collection
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection
 from dataclasses import replace
-from typing import Final
+from typing import Any, Final, NamedTuple
 
 import psycopg
 
@@ -22,22 +23,69 @@ from outlast._internal.lab.interfaces.base import Cluster, HasServers
 from outlast._internal.postgres.application.settings import ProgramSettings
 from outlast._internal.postgres.servers.remote_probe import one_line
 from outlast._internal.postgres.servers.views import within
-from outlast._internal.results.history.programs import IdComparison, Invariant
+from outlast._internal.results.history.programs import ID_EXAMPLES_MAX, IdComparison, Invariant
 
 _TIMEOUT_S: Final = 60.0
-_EXAMPLES_MAX: Final = 5
+_WHOLE_TABLE_STEPS: Final = frozenset(
+    {
+        "Seq Scan",
+        "Index Scan",
+        "Index Only Scan",
+        "Append",
+        "Merge Append",
+        "Gather",
+        "Gather Merge",
+        "Sort",
+        "Unique",
+        "Result",
+        "Subquery Scan",
+    }
+)
+"""The steps of a query plan that leave out no value, unless they have a condition."""
+_CONDITIONS: Final = ("Filter", "Index Cond", "One-Time Filter")
+_ROOT_TABLES: Final = """
+SELECT relname::text FROM pg_class
+WHERE oid IN (SELECT coalesce(pg_partition_root(oid), oid) FROM pg_class WHERE relname::text = ANY(%s::text[]))
+"""
 _DRAIN_PATIENCE_NS: Final = 10 * NS_PER_S
 _STARVED_S_MAX: Final = 240.0
 """The most extra time that a program gets to make up for its waits for a CPU."""
 
 
-async def _column(cluster: Cluster, node: str, query: str, limit: str = "ALL") -> list[str | None]:
-    """Return the one column of a query as text. Raises psycopg.Error and OSError."""
+class QueryPlan(NamedTuple):
+    """What PostgreSQL's plan shows about a query.
+
+    Attributes:
+        tables: The tables that it reads, without their schemas. It is empty if they are unknown, as in a function.
+        is_filtered: Whether it may leave out some of their rows.
+    """
+
+    tables: frozenset[str]
+    is_filtered: bool
+    is_limited: bool
+
+    def may_read(self, table: str) -> bool:
+        return not self.tables or table.rpartition(".")[2] in self.tables
+
+
+@contextlib.asynccontextmanager
+async def _reading(
+    cluster: Cluster, node: str, timeout_s: float
+) -> AsyncIterator[psycopg.AsyncConnection[Any]]:
     assert isinstance(cluster, HasServers)
-    spec, timeout_s = cluster.spec, scaled(_TIMEOUT_S)
+    spec = cluster.spec
     connection = await cluster.connect(node, database=spec.database, user=spec.user, timeout_s=timeout_s)
     try:
         await within(connection, connection.execute("BEGIN READ ONLY"), timeout_s)
+        yield connection
+    finally:
+        await connection.close()
+
+
+async def _column(cluster: Cluster, node: str, query: str, limit: str = "ALL") -> list[str | None]:
+    """Return the one column of a query as text. Raises psycopg.Error and OSError."""
+    timeout_s = scaled(_TIMEOUT_S)
+    async with _reading(cluster, node, timeout_s) as connection:
         wrapped = f"SELECT first::text, q.* FROM ({query.strip().rstrip(';')}\n) q(first) LIMIT {limit}"
         # Requesting binary results forces the extended protocol, which rejects a query that contains a second
         # statement.
@@ -45,11 +93,32 @@ async def _column(cluster: Cluster, node: str, query: str, limit: str = "ALL") -
         if (columns := len(cursor.description or ()) - 1) != 1:
             raise psycopg.errors.SyntaxError(f"it must return one column, not {columns}")
         return [row[0] for row in await cursor.fetchall()]
-    finally:
-        await connection.close()
 
 
-def _reason(error: Exception) -> str:
+async def read_ids(cluster: Cluster, node: str, query: str) -> Counter[str]:
+    """Return how often a query returns each ID. Raises psycopg.Error and OSError."""
+    return Counter(value for value in await _column(cluster, node, query) if value is not None)
+
+
+async def read_plan(cluster: Cluster, node: str, query: str) -> QueryPlan:
+    """Ask the server what a query reads. Raises psycopg.Error and OSError."""
+    timeout_s = scaled(_TIMEOUT_S)
+    async with _reading(cluster, node, timeout_s) as connection:
+        explain = f"EXPLAIN (FORMAT JSON) {query}".encode()
+        cursor = await within(connection, connection.execute(explain, binary=True), timeout_s)
+        ((plans,),) = await cursor.fetchall()
+        steps = [plans[0]["Plan"]]
+        for step in steps:
+            steps.extend(step.get("Plans", ()))
+        scanned = [step["Relation Name"] for step in steps if "Relation Name" in step]
+        cursor = await within(connection, connection.execute(_ROOT_TABLES, [scanned]), timeout_s)
+        tables = frozenset(name for (name,) in await cursor.fetchall())
+    kinds = {step["Node Type"] for step in steps}
+    has_condition = any(name in step for step in steps for name in _CONDITIONS)
+    return QueryPlan(tables, has_condition or not kinds <= _WHOLE_TABLE_STEPS, "Limit" in kinds)
+
+
+def reason_of(error: Exception) -> str:
     return (isinstance(error, psycopg.Error) and error.diag.message_primary) or one_line(error)
 
 
@@ -60,7 +129,7 @@ async def check_queries(cluster: Cluster, node: str, workload: str, settings: Pr
             await _column(cluster, node, query, "0")
         except (psycopg.errors.SyntaxError, psycopg.errors.FeatureNotSupported) as error:
             raise ConfigError(
-                f"invalid query: {_reason(error)}",
+                f"invalid query: {reason_of(error)}",
                 key=f"workload.{workload}.{key}",
                 hint="write one SELECT statement that returns one column",
             ) from None
@@ -68,16 +137,12 @@ async def check_queries(cluster: Cluster, node: str, workload: str, settings: Pr
             continue
 
 
-async def compare_ids(cluster: Cluster, node: str, query: str, acked: Collection[str]) -> IdComparison:
-    """Compare the IDs that ``query`` returns with the IDs that the user's program reported as acknowledged."""
-    try:
-        stored = Counter(value for value in await _column(cluster, node, query) if value is not None)
-    except (psycopg.Error, OSError) as error:
-        return IdComparison(error=_reason(error))
+def compare_with(stored: Counter[str], acked: Collection[str]) -> IdComparison:
+    """Count the acknowledged IDs that are not stored, and the IDs that are stored more than once."""
     missing = [value for value in acked if value not in stored]
     repeated = [value for value, count in stored.items() if count > 1]
     found = IdComparison(
-        len(stored), duplicated=len(repeated), first_duplicated=tuple(repeated[:_EXAMPLES_MAX])
+        len(stored), duplicated=len(repeated), first_duplicated=tuple(repeated[:ID_EXAMPLES_MAX])
     )
     if stored and missing and len(missing) == len(acked):
         example = next(iter(stored))
@@ -86,7 +151,7 @@ async def compare_ids(cluster: Cluster, node: str, query: str, acked: Collection
             error=f"it returns IDs such as {example!r}, but no acknowledged one, such as {missing[0]!r}",
         )
     return replace(
-        found, acked=len(acked), missing=len(missing), first_missing=tuple(missing[:_EXAMPLES_MAX])
+        found, acked=len(acked), missing=len(missing), first_missing=tuple(missing[:ID_EXAMPLES_MAX])
     )
 
 
@@ -95,7 +160,7 @@ async def check_invariant(cluster: Cluster, node: str, name: str, query: str) ->
     try:
         values = await _column(cluster, node, query)
     except (psycopg.Error, OSError) as error:
-        return Invariant(name, None, _reason(error))
+        return Invariant(name, None, reason_of(error))
     if not values or set(values) - {"true", "false", None}:
         return Invariant(name, None, "it must return true or false" if values else "it returned no rows")
     if wrong := [value or "NULL" for value in values if value != "true"]:
@@ -108,7 +173,7 @@ async def wait_until_drained(
     cluster: Cluster,
     node: str,
     settings: ProgramSettings,
-    acked: Callable[[], Collection[str]],
+    outstanding: Callable[[], Awaitable[tuple[int, str]]],
     *,
     pause_ns: int,
     timeout_s: float,
@@ -117,7 +182,7 @@ async def wait_until_drained(
     """Wait until the drill's queries pass or their results stop changing.
 
     Args:
-        acked: Returns the IDs that the program has acknowledged so far.
+        outstanding: Returns how many acknowledged IDs ``stored_ids`` still lacks, and any error of that query.
         pause_ns: The longest normal pause of one of the program's workers.
         cpu_wait_s: Returns the time that the program has lost in the whole run by waiting for a CPU. Its backlog
             may be that much longer, so it gets that much more time.
@@ -135,15 +200,11 @@ async def wait_until_drained(
         if now_ns() > began_ns + timeout_s * NS_PER_S + allowance_ns():
             return False
         await asyncio.sleep(1)
-        ids = (
-            await compare_ids(cluster, node, settings.stored_ids, acked())
-            if settings.stored_ids
-            else IdComparison()
-        )
+        missing, error = await outstanding() if settings.stored_ids else (0, "")
         invariants = [await check_invariant(cluster, node, *named) for named in settings.invariants.items()]
         left = (
-            ids.missing,
-            ids.error,
+            missing,
+            error,
             [invariant.reason for invariant in invariants if invariant.holds is False],
         )
         if not any(left):

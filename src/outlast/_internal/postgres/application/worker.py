@@ -2,9 +2,9 @@
 
     python -m outlast._internal.postgres.application.worker CONFIG.json [--setup]
 
-The application's environment, set-up and other processes arrive in the variables ``OUTLAST_APPLICATION_*``,
-so that they stay out of CONFIG.json. With ``--setup``, the process starts the sidecars and runs the set-up. If there
-are sidecars, it then stays beside the application's own worker, until it gets SIGTERM.
+The application's environment, set-up and other processes arrive in the private file CONFIG.application. That holds
+secrets, so the worker deletes it. With ``--setup``, the process starts the sidecars and runs the set-up. If there are
+sidecars, it then stays beside the application's own worker, until it gets SIGTERM.
 """
 
 from __future__ import annotations
@@ -48,9 +48,7 @@ from outlast._internal.results.history.heartbeat import Heartbeat, handle_signal
 from outlast._internal.results.history.programs import LOAD_SCRIPT
 from outlast._internal.results.history.rehearsal import StageName
 
-_VARIABLE: Final = "OUTLAST_APPLICATION_{}"
-_VARIABLE_CHARS: Final = 100_000
-"""Linux limits each variable to 128 KiB, and this one holds all of the application's."""
+APPLICATION_SUFFIX: Final = ".application"
 HOSTS_FILE: Final = "application-hosts"
 DRAIN_SUFFIX: Final = ".drain"
 SAMPLES_SUFFIX: Final = ".samples"
@@ -94,21 +92,11 @@ class Application(TypedDict):
     describes_responses: bool
 
 
-def as_variables(application: Application) -> dict[str, str]:
-    """Return the environment variables that pass an application to the worker."""
-    text = json.dumps(application)
-    starts = range(0, len(text), _VARIABLE_CHARS)
-    return {
-        _VARIABLE.format(index): text[start : start + _VARIABLE_CHARS] for index, start in enumerate(starts)
-    }
-
-
-def _take_application() -> Application:
-    """Return the application, and remove it from the environment."""
-    parts: list[str] = []
-    while part := os.environ.pop(_VARIABLE.format(len(parts)), ""):
-        parts.append(part)
-    application: Application = json.loads("".join(parts))
+def _read_application(file: Path, *, is_last_reader: bool) -> Application:
+    path = file.with_suffix(APPLICATION_SUFFIX)
+    application: Application = json.loads(path.read_text())
+    if is_last_reader:
+        path.unlink()
     return application
 
 
@@ -354,7 +342,7 @@ def main(arguments: list[str]) -> int:
     """Run the application, or only its sidecars and its set-up commands."""
     file = Path(arguments[0])
     config = WorkerConfig.read(file)
-    application = _take_application()
+    application = _read_application(file, is_last_reader="--setup" not in arguments)
     os.environ.pop("OPENBLAS_NUM_THREADS", None)
     if application["runtime"]:
         _mount(config, file, application)

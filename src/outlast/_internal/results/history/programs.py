@@ -16,6 +16,7 @@ LOAD_SCRIPT: Final = -1
 """Takes the place of a request's index if the user's own script sends the requests."""
 RequestChanges = tuple[tuple[int, str], ...]
 """Pairs of a request's index and a change that it causes, such as "insert TABLE"."""
+ID_EXAMPLES_MAX: Final = 5
 OUTPUT_FILE: Final = "output.log"
 COMMITS_SUFFIX: Final = "-commits"
 UNCERTAIN: Final = "the commit was discarded, and may have been acknowledged"
@@ -56,10 +57,12 @@ def commit_function(workload: str) -> str:
 class IdComparison:
     """The comparison of the IDs that a program acknowledged with the IDs that the ``stored_ids`` query returned.
 
-    The counts are of distinct IDs.
+    The counts are of distinct IDs. A successful response acknowledges the number of its request.
 
     Attributes:
         error: Why the query failed, or "".
+        missing_between_ns: When the first and the last request without a row were answered, if there is any.
+        is_partial: Whether the program acknowledged other work, which was not compared.
     """
 
     stored: int = 0
@@ -69,6 +72,8 @@ class IdComparison:
     first_missing: tuple[str, ...] = ()
     first_duplicated: tuple[str, ...] = ()
     error: str = ""
+    missing_between_ns: tuple[int, int] | None = None
+    is_partial: bool = False
 
 
 @dataclass(frozen=True, slots=True)

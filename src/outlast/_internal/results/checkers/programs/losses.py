@@ -15,7 +15,12 @@ from outlast._internal.results.checkers.causes.cause import Cause
 from outlast._internal.results.checkers.durability.lost_cause import LostCause
 from outlast._internal.results.checkers.durability.lost_writes import LostWrites
 from outlast._internal.results.checkers.durability.split_brain import SplitBrain
-from outlast._internal.results.checkers.durability.writes import acks_of, durable_acks_of, no_final_read
+from outlast._internal.results.checkers.durability.writes import (
+    acks_of,
+    durable_acks_of,
+    no_final_read,
+    seconds_in,
+)
 from outlast._internal.results.checkers.programs.diagnosis import cause_in_program, released_lock
 from outlast._internal.results.checkers.programs.requests import record_of
 from outlast._internal.results.history.history import History
@@ -118,7 +123,8 @@ class ProgramLosses:
             return no_final_read(self.name, self.limit)
         lost = max(counts.lost, ids.missing)
         # The reported IDs show exactly which commits were acknowledged, which resolves the uncertain ones.
-        is_open = not ids.acked and (bool(record.gaps) or lost + counts.uncertain > self.limit)
+        is_settled = bool(ids.acked) and not ids.is_partial
+        is_open = not is_settled and (bool(record.gaps) or lost + counts.uncertain > self.limit)
         finding = Finding(
             self.name,
             Verdict.FAIL if lost > self.limit else Verdict.UNKNOWN if is_open else Verdict.PASS,
@@ -134,6 +140,7 @@ class ProgramLosses:
             return replace(finding, summary=f"{finding.summary}; stored_ids with acked_ids can settle this")
         if finding.verdict is not Verdict.FAIL:
             return finding
+        finding = _with_window_of_responses(finding, history, ids)
         if record.skips_standby:
             finding = replace(finding, cause=_SKIPS_STANDBY)
         what = f"{plural(lost, 'committed transaction')}, in {listed(list(counts.tables))}"
@@ -153,6 +160,23 @@ class ProgramLosses:
             )
         verdict = Verdict.UNKNOWN if self.required or may_have_lost else Verdict.PASS
         return Finding(self.name, verdict, summary, limit=self.limit)
+
+
+def _with_window_of_responses(finding: Finding, history: History, ids: IdComparison) -> Finding:
+    """Give a loss the period of the requests without rows, if that is the longer one. An RPO in seconds limits it."""
+    if ids.missing_between_ns is None:
+        return finding
+    first, *rest = finding.evidence or [Evidence(finding.summary, ())]
+    from_s, until_s = (round(seconds_in(history, at_ns), 6) for at_ns in ids.missing_between_ns)
+    commits_from_s, commits_until_s = first.details.get("lost_from_s"), first.details.get("lost_until_s")
+    if (
+        isinstance(commits_from_s, float)
+        and isinstance(commits_until_s, float)
+        and commits_until_s - commits_from_s >= until_s - from_s
+    ):
+        return finding
+    details = {**first.details, "lost_from_s": from_s, "lost_until_s": until_s}
+    return replace(finding, evidence=(replace(first, details=details), *rest))
 
 
 def _loss_clauses(counts: CommitCounts, record: ProgramRecord) -> Iterator[str]:
