@@ -132,7 +132,7 @@ class NumberedRequests:
         """
         result = ResponseComparison({}, [], [])
         must_write = {request.key for request in self._settings.writing_requests}
-        of_readers = []
+        of_readers: list[str] = []
         for key, label in enumerate(labels(self._settings.http)):
             try:
                 successes = self._successes(key, rows)
