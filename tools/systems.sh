@@ -1,6 +1,6 @@
 #!/bin/sh
 # Install the Debian packages that some systems and routes need, without starting their services.
-# Also install node-postgres and the packages that check the dashboards, from npm.
+# Also install node-postgres and the packages that check the dashboards, from npm, and three of Ansible's collections.
 # usage: systems.sh [--kubernetes | --real] [--list]
 # --kubernetes installs the packages for the tests' Kubernetes nodes instead.
 # --real installs those for the machines of tests/real, and for their labs, instead.
@@ -15,7 +15,7 @@ pgpool2 haproxy pgbouncer pgbackrest keepalived iproute2 iputils-arping iputils-
 etcd-server etcd-client redis-server redis-sentinel
 prometheus prometheus-alertmanager prometheus-postgres-exporter
 openssh-server openssh-client nftables patroni python3-etcd
-sudo sshfs wireguard-go wireguard-tools
+cron rsync sudo sshfs wireguard-go wireguard-tools
 chromium kcat mmdebstrap gcc libc6-dev
 libpq-dev default-jdk-headless maven libpostgresql-jdbc-java libhikaricp-java
 golang-go golang-github-jackc-pgx-v4-dev golang-github-lib-pq-dev
@@ -77,6 +77,19 @@ missing_from_npm() {
   has_schema || echo "@grafana/schema (npm)"
 }
 
+# Only the collections are unpacked, because Debian's own Ansible is too old and would come first on the PATH.
+COLLECTIONS=/usr/local/lib/outlast-tests/ansible
+missing_collections() { [ -z "$with_npm" ] || [ -d "$COLLECTIONS" ] || echo "ansible (collections)"; }
+install_collections() (
+  scratch=$(mktemp -d) && cd "$scratch" || exit 1
+  trap 'rm -rf "$scratch"' EXIT
+  download() { timeout 300 apt-get download -qq -o APT::Sandbox::User=root ansible; }
+  download || { timeout 300 apt-get update -qq && download; } || exit 1
+  mkdir unpacked && dpkg-deb --fsys-tarfile ansible_*.deb | tar -x -C unpacked --strip-components 5 --wildcards \
+    '*/ansible_collections/ansible/posix' '*/ansible_collections/community/general' \
+    '*/ansible_collections/community/postgresql' && mkdir -p "${COLLECTIONS%/*}" && mv unpacked "$COLLECTIONS"
+)
+
 is_there() { [ "$(dpkg-query -W -f '${db:Status-Abbrev}' "$1" 2>/dev/null)" = "ii " ]; }
 missing() { for package in $(packages); do is_there "$package" || echo "$package"; done; }
 
@@ -94,7 +107,11 @@ finish() {
     require_root $(missing_from_npm)
     install_from_npm
   fi
-  set -- "$@" $(missing_from_npm)
+  if [ -n "$(missing_collections)" ]; then
+    require_root $(missing_collections)
+    install_collections
+  fi
+  set -- "$@" $(missing_from_npm) $(missing_collections)
   if [ $# != 0 ]; then
     echo "systems: could not install:" "$@" >&2
     exit 1

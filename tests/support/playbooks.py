@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import textwrap
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from outlast._internal.places.ansible.playbook import Playbook
@@ -53,3 +53,16 @@ def rendered(*extra_vars: str) -> RenderedPlaybook:
 
 def decisive(playbook: RenderedPlaybook) -> list[str]:
     return [difference.yours for difference in playbook.stack.differences if difference.decisive]
+
+
+def differences_by_task(
+    setup: str, tasks: Iterable[str], files: Mapping[str, str] | None = None
+) -> dict[str, str]:
+    """Render some tasks after others, and return the decisive differences by their task, or else by their place."""
+    by_line = {}
+    for task in tasks:
+        by_line[setup.count("\n") + 1] = task
+        setup += f"- {task}\n"
+    write_project(setup, files)
+    found = [difference for difference in rendered().stack.differences if difference.decisive]
+    return {by_line.get(own.line or 0, f"{own.file}:{own.line}"): own.yours for own in found}

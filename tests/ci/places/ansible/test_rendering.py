@@ -1,12 +1,10 @@
 """A playbook becomes a directory of hosts, and nothing that could not be computed goes unnoticed."""
 
 import json
-import os
 import textwrap
 from pathlib import Path
 
 import pytest
-import skips
 from playbooks import DEPLOY, ENCRYPTED, PATRONI, TEMPLATE, decisive, rendered, write_project
 from program import outlast
 
@@ -31,6 +29,7 @@ ORDINARY_TASKS = """\
 - {copy: {content: never, dest: /srv/checked}, check_mode: true}
 - {copy: {content: "{{ inventory_hostname }}", dest: /srv/delegated}, delegate_to: db2, run_once: true}
 - include_tasks: "{{ ansible_os_family }}.yml"
+- service: name=patroni state=reloaded
 """
 DEBIAN_TASKS = """\
 - copy: {content: "[Service]\\nExecStart=/bin/true\\n", dest: /lib/systemd/system/own.service}
@@ -99,6 +98,7 @@ def test_each_edit_that_could_not_be_computed_is_a_decisive_difference_at_its_ta
     for task, difference in LOST.items():
         expected[tasks.count("\n") + 1] = difference
         tasks += f"- {task}\n"
+    tasks += "- service: name=patroni state=restarted\n"
     handlers = "- {name: etcd, service: {name: etcd, state: restarted}}\n"
     files = {
         "roles/db/tasks/more.yml": DEPLOY,
@@ -130,10 +130,7 @@ def test_an_edit_whose_collection_is_not_installed_is_a_decisive_difference(monk
     assert subjects == [f"Ansible cannot compute {BOUNCER}", f"Ansible cannot compute {RULES}"]
 
 
-@skips.cannot_mark(
-    "ANSIBLE_COLLECTIONS_PATH" not in os.environ,
-    "needs community.general and community.postgresql in ANSIBLE_COLLECTIONS_PATH",
-)
+@pytest.mark.usefixtures("with_collections")
 def test_ini_file_and_postgresql_pg_hba_edit_the_file_and_a_refused_edit_is_decisive():
     refused = f"- postgresql_pg_hba: {{dest: {RULES}, contype: host, source: 192.0.2.0/24, method: absent}}\n"
     write_project(COLLECTION_EDITS + refused)

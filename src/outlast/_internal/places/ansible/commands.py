@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import fnmatch
-import json
 import posixpath
 import re
 from collections.abc import Collection, Iterator
@@ -14,7 +13,7 @@ from outlast._internal.deployment.discovery.file_names import kind_by_name
 from outlast._internal.deployment.services import PROGRAMS
 from outlast._internal.places.ansible.guest.journal import PACKAGE_MODULES, PlaybookEvent
 
-_READERS: Final = {
+READERS: Final = {
     *PROGRAMS,
     *(
         "patronictl",
@@ -65,16 +64,23 @@ _HARMLESS_MODULES: Final = (
         "yum",
         "package",
     ),
-    *("pip", "user", "group"),
+    *(
+        "pip",
+        "user",
+        "group",
+        "tempfile",
+        "archive",
+        "authorized_key",
+        "known_hosts",
+        "postgresql_tablespace",
+    ),
 )
-_CHANGES_SETTINGS: Final = re.compile(
-    r"(?is)\balter\s+system\b|\bedit-config\b|\bpg_conftool\b.*\b(set|remove)\b|\bpg_autoctl\b[^\n;|&]*\sset\s"
-    r"|\b(patch|put)\b.*/config\b|/config\b.*\b(patch|put)\b"
-)
-_SETTING_MODULES: Final = ("postgresql_set", "postgresql_alter_system")
-_ALTER_SYSTEM: Final = re.compile(
-    r"""(?i)\balter\s+system\s+set\s+([\w.]+)\s*(?:=|\sto\s)\s*('[^'\n]*'|[\w.]+)\s*(?:[;"]|\\"|$)"""
-)
+COPIERS: Final = ("cp", "mv", "ln", "install", "rsync", "scp")
+_OPTIONS_WITH_VALUE: Final = {
+    "install": ("-m", "-o", "-g"),
+    "rsync": ("-e", "--exclude", "--include", "--chown", "--chmod"),
+    "scp": ("-i", "-o", "-P"),
+}
 _CONFIGURATION: Final = re.compile(
     r".*\.(ya?ml|conf|cfg|ini|env|json|hcl|service|timer|txt|sh|py|pgpass)|/etc/default/.+"
 )
@@ -87,7 +93,6 @@ _PASSWORD_FILE: Final = re.compile(r"""\bP(G|CP)PASSFILE=[\w./${}"'-]+(?=\s|$)""
 _CONSTANT: Final = re.compile(r"""\s*(\w+)=(["']?)[\w./@+-]+\2\s*""")
 _SHARES_VARIABLES: Final = re.compile(r"(?m)\b(set +-\w*a|allexport|source|eval)\b|(^|[\s;&|])\. |\$\{!")
 _INSTALLS: Final = re.compile(r"\b((re|local|group)?install|upgrade|dpkg|rpm|tar|unzip)\b")
-_SYSTEMCTL: Final = {"enable": "enabled", "disable": "disabled", "mask": "masked", "stop": "stopped"}
 _DAEMONS: Final = ("patroni", "repmgrd", "etcd", "pgpool", "pgbouncer", "haproxy", "keepalived")
 _NOT_A_START: Final = re.compile(r"--?(version|help|validate.*|generate.*|[cvVt])|stop|reload")
 
@@ -96,49 +101,45 @@ def may_be_configuration(path: str) -> bool:
     return bool(_CONFIGURATION.fullmatch(path) or kind_by_name(path) or path.endswith(PGPOOL_FILES))
 
 
-def changes_settings(event: PlaybookEvent) -> bool:
-    """Return whether a task changes the settings of a running server or manager."""
-    if event.kind == "module" and event.names[0] in (*_HARMLESS_MODULES, *_SETTING_MODULES):
-        return event.names[0] in _SETTING_MODULES
-    return bool(_CHANGES_SETTINGS.search(code_of(event.text)))
-
-
-def server_settings(event: PlaybookEvent) -> list[str]:
-    """Return the lines of postgresql.conf that match what a task sets with ``ALTER SYSTEM``."""
-    if event.kind == "module" and event.names[0] in _SETTING_MODULES:
-        arguments = json.loads(event.text)
-        name, value = arguments.get("name") or arguments.get("param"), arguments.get("value")
-        if value in (None, "default", "_RESET") or "{{" in f"{name}{value}":
-            return []
-        quoted = str(value).replace("'", "''")
-        return [f"{name} = '{quoted}'\n"]
-    if event.kind not in ("command", "module") or not changes_settings(event):
-        return []
-    found = _ALTER_SYSTEM.findall(code_of(event.text))
-    return [
-        f"{name} = {value}\n" for name, value in found if value.lower() != "default" and "{{" not in value
-    ]
+def is_harmless_module(event: PlaybookEvent) -> bool:
+    """Return whether a module changes neither a setting nor the content of a file that its arguments name."""
+    return event.names[0] in _HARMLESS_MODULES
 
 
 def changed_paths(event: PlaybookEvent, existing: Collection[str]) -> set[str]:
     """Return the paths that a task may change: a host's existing files, and configuration files that it lacks."""
     if event.kind == "module":
-        words = [] if event.names[0] in _HARMLESS_MODULES or "/" not in event.path else [event.path]
+        words = [] if is_harmless_module(event) or "/" not in event.path else [event.path]
     else:
         words = list(_changed_words(event.text, event.names))
         if _WRITES_POOL_PASSWD.search(event.text):
             configs = fnmatch.filter(existing, "*/pgpool.conf")
             words += [posixpath.join(posixpath.dirname(config), "pool_passwd") for config in configs]
+        words += _changed_crontabs(event)
     paths = set()
     for word in words:
         pattern = word if word.startswith("/") else f"*/{word.removeprefix('./')}"
-        matches = fnmatch.filter(existing, pattern) or fnmatch.filter(
-            existing, f"*{word}" if "/" in word else ""
+        matches = matching_paths(existing, pattern) or fnmatch.filter(
+            existing, f"*{word}" if "/" in word and "*" not in word else ""
         )
         paths.update(matches)
         if not matches and may_be_configuration(word) and (word.startswith("/") or kind_by_name(word)):
             paths.add(posixpath.normpath(f"/{word.lstrip('/')}"))
     return paths
+
+
+def matching_paths(paths: Collection[str], pattern: str) -> list[str]:
+    """Return the paths that a shell's pattern covers. A final ``/*`` leaves out the hidden files."""
+    hidden = f"{pattern[:-1]}." if pattern.endswith("/*") else "."
+    return [path for path in fnmatch.filter(paths, pattern) if not path.startswith(hidden)]
+
+
+def _changed_crontabs(event: PlaybookEvent) -> Iterator[str]:
+    """Yield a pattern for each crontab that a command replaces or deletes."""
+    for call in calls_in(event.text):
+        if posixpath.basename(call.program) == "crontab" and "-l" not in call.arguments:
+            stated = re.search(r"(?:^| )-u ?([\w-]+)", " ".join(call.arguments))
+            yield f"/var/spool/cron*/{stated[1] if stated else call.sudo_user or event.user}"
 
 
 def may_restore(event: PlaybookEvent, path: str) -> bool:
@@ -165,11 +166,14 @@ def _changed_words(script: str, followed: Collection[str]) -> Iterator[str]:
             continue
         yield from (re.sub(r"^\$\{?\w+\}?/", "", target) for target in _REDIRECTED.findall(line))
         programs = {posixpath.basename(call.program) for call in calls_in(line)}
-        if not programs or not programs <= _READERS:
+        if not programs or not programs <= READERS:
             words = _WORD.findall(re.sub(r"\$\{?\w+\}?/", " ", line))
             for call in calls_in(line):
                 if call.program in followed and call.program in words:
                     words.remove(call.program)
+                if posixpath.basename(call.program) in ("cp", "install", "rsync", "scp"):
+                    for source in set(copy_operands(call)[0]) & set(words):
+                        words.remove(source)
             yield from (word for word in words if re.search(r"\w", word) and re.search("[./]", word))
 
 
@@ -186,7 +190,7 @@ def _is_only_read(variable: str, code: str) -> bool:
         arguments = " ".join(word for call in calls for word in call.arguments)
         is_argument = len(mention.findall(arguments)) == len(mention.findall(line))
         is_redirected = any(map(mention.search, _REDIRECTED.findall(line)))
-        if is_redirected or not is_argument or not programs <= _READERS - {"echo", "printf", "ls"}:
+        if is_redirected or not is_argument or not programs <= READERS - {"echo", "printf", "ls"}:
             return False
     return True
 
@@ -201,26 +205,22 @@ def calls_in(script: str) -> Iterator[ProgramCall]:
                 yield call
 
 
-def _operands(call: ProgramCall) -> list[str]:
+def operands_of(call: ProgramCall) -> list[str]:
     return [word.removesuffix(".service") for word in call.arguments if not word.startswith("-")]
 
 
-def service_changes(script: str) -> Iterator[tuple[str, str]]:
-    """Yield each unit that a command starts, stops or enables, with its new state as the journal names it."""
-    for call in calls_in(script):
-        program, words = posixpath.basename(call.program), _operands(call)
-        if call.program.startswith("/etc/init.d/"):
-            words = [*words[:1], program]
-        elif program == "service":
-            words = words[1::-1]
-        elif program != "systemctl":
-            continue
-        verb, *units = words or [""]
-        states = ["started"] if verb in ("start", "restart") else []
-        states += [_SYSTEMCTL[verb]] if verb in _SYSTEMCTL else []
-        if "--now" in call.arguments:
-            states.append("started" if verb == "enable" else "stopped")
-        yield from ((unit, state) for unit in units for state in states)
+def copy_operands(call: ProgramCall) -> tuple[list[str], str]:
+    """Return the sources and the target of one of `COPIERS`."""
+    with_value = _OPTIONS_WITH_VALUE.get(posixpath.basename(call.program), ())
+    operands, target = [], ""
+    for before, word in zip(("", *call.arguments), call.arguments, strict=False):
+        if word.startswith("--target-directory=") or (before == "-t" and not call.program.endswith("rsync")):
+            target = word.rpartition("=")[2]
+        elif not word.startswith("-") and before not in with_value and not word.isdecimal():
+            operands.append(word)
+    if target or not operands:
+        return operands, target
+    return operands[:-1], operands[-1]
 
 
 def started_without_systemd(event: PlaybookEvent) -> Iterator[tuple[str, bool]]:
@@ -228,7 +228,7 @@ def started_without_systemd(event: PlaybookEvent) -> Iterator[tuple[str, bool]]:
     if event.kind == "module" and event.names[0] == "supervisorctl" and 'started"' in event.text:
         yield event.path, True
     for call in calls_in(event.text) if event.kind == "command" else ():
-        program, words = posixpath.basename(call.program), _operands(call)
+        program, words = posixpath.basename(call.program), operands_of(call)
         starts = not {"start", "restart"}.isdisjoint(words)
         if program == "supervisorctl" and starts:
             yield from ((name, True) for name in words[1:])

@@ -5,7 +5,7 @@ Whatever reaches a file that a service reads is asked for, or becomes a decisive
 
 from __future__ import annotations
 
-import copy
+import fnmatch
 import posixpath
 import re
 from collections.abc import Collection, Iterator
@@ -15,23 +15,34 @@ from typing import Final
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.base.wording import joined
+from outlast._internal.deployment.collect.backup_jobs import takes_backup
 from outlast._internal.deployment.commands import code_of
 from outlast._internal.deployment.discovery.file_names import kind_by_name
-from outlast._internal.deployment.hosts import HostFile
-from outlast._internal.deployment.stack.used_files import mark_unread_files
 from outlast._internal.places.ansible.commands import (
-    PGPOOL_FILES,
     changed_paths,
-    changes_settings,
-    may_be_configuration,
+    matching_paths,
     may_restore,
 )
-from outlast._internal.places.ansible.guest.journal import CONTROLLER, UNKNOWN, PlaybookEvent
+from outlast._internal.places.ansible.directories import changed_directories, remote_destinations
+from outlast._internal.places.ansible.guest.journal import (
+    CONTROLLER,
+    FAILURE,
+    TLS_SUFFIXES,
+    UNKNOWN,
+    PlaybookEvent,
+)
 from outlast._internal.places.ansible.guest.packaged import packaged_text
-from outlast._internal.places.ansible.hosts import TLS_SUFFIXES, RenderedHosts, program_of
-from outlast._internal.places.ansible.messages import first_error, hint_for_plugin
+from outlast._internal.places.ansible.hosts import RenderedHosts
+from outlast._internal.places.ansible.messages import difference_at, first_error, hint_for_plugin
 from outlast._internal.places.ansible.playbook import Playbook
+from outlast._internal.places.ansible.read_files import find_read_files
 from outlast._internal.places.ansible.sealed_run import COLLECT_HINT, PlaybookRun
+from outlast._internal.places.ansible.settings import changes_settings
+from outlast._internal.places.ansible.units import (
+    program_of,
+    unfollowed_units,
+    unit_files,
+)
 from outlast._internal.places.ansible.unloaded import find_unloaded
 
 _MARKER: Final = re.compile(rf"(?i){UNKNOWN}(\w+)")
@@ -41,11 +52,14 @@ _STARTS_EMPTY: Final = re.compile(
 )
 """The files whose packaged content does not matter to a cluster."""
 _GENERATES_KEYS: Final = re.compile("openssl|cfssl|x509|certbot|easyrsa")
-_OF_ACCOUNTS: Final = re.compile(r".*/\.(bashrc|bash_profile|profile|psqlrc|vimrc)|/etc/profile.*")
 
 
 class Doubts:
-    """What could not be computed for the files that the hosts' services read."""
+    """What could not be computed for the files that the hosts' services read.
+
+    Attributes:
+        read: Those files, each with its host's name in the inventory.
+    """
 
     def __init__(self, run: PlaybookRun, hosts: RenderedHosts) -> None:
         self._run, self._hosts = run, hosts.by_inventory_name
@@ -60,12 +74,21 @@ class Doubts:
                 self._sort(event)
             elif _matters_from_outside(event, described):
                 self._general.append(event)
-        self._read = self._find_read_files()
+            for path in remote_destinations(event):
+                for name in self._hosts.keys() - {event.host}:
+                    self._add(replace(event, host=name), path)
+        for link in run.of_kind("linked"):
+            self._follow_link(link)
+        doubted = [file for file, doubts in self._by_file.items() if doubts]
+        self.read = find_read_files(hosts, doubted)
 
     def _sort(self, event: PlaybookEvent) -> None:
         if event.kind == "wrote":  # it replaces whatever happened to the file before
             inherited = [doubt for path in event.names for doubt in self._by_file.get((event.host, path), ())]
             self._by_file[event.host, event.path] = [replace(doubt, path=event.path) for doubt in inherited]
+        elif event.kind == "merged":
+            for doubt in self._doubts_around(event.host, event.names[0]):
+                self._add(doubt, event.path)
         elif event.kind == "removed":
             self._removed.add((event.host, event.path))
         elif event.kind == "packaged" and self._starts_anew(event):
@@ -76,46 +99,63 @@ class Doubts:
                 for host, path in self._removed
                 if host == event.host and may_restore(event, path)
             }
-            self._general += [event] if changes_settings(event) else []
-            written = self._hosts[event.host].files.keys() & self._run.files.get(event.host, {}).keys()
-            for path in changed_paths(event, written):
-                self._by_file.setdefault((event.host, path), []).append(replace(event, path=path))
+            self._sort_skipped(event)
         elif event.kind in ("packaged", "undefined", "guessed", "failed", "stopped"):
             if event.path.startswith("/"):
-                self._by_file.setdefault((event.host, event.path), []).append(event)
-            elif not event.path or self._is_own_unit(event):
+                self._add(event, event.path)
+            elif not event.path or self._is_own_unit(event.host, event.path):
                 self._general.append(event)
+
+    def _sort_skipped(self, event: PlaybookEvent) -> None:
+        if changes_settings(event):
+            self._general.append(event)
+        elif event.kind == "command" and re.search(r"\bcrontab\b", event.text) and takes_backup(event.text):
+            self._general.append(replace(event, path="the backup jobs"))
+        for unit in unfollowed_units(event):
+            if self._is_own_unit(event.host, unit):
+                self._general.append(replace(event, path=f"the unit {unit}"))
+        written = self._hosts[event.host].files.keys() & self._run.files.get(event.host, {}).keys()
+        for path in changed_paths(event, written) | changed_directories(event):
+            self._add(event, path)
+
+    def _add(self, doubt: PlaybookEvent, path: str) -> None:
+        """Attach a doubt to a path or a pattern, and to each of the host's files that it covers."""
+        written = self._run.files.get(doubt.host, {})
+        covered = {*matching_paths(written, path), *fnmatch.filter(written, posixpath.join(path, "*"))}
+        for own in sorted(covered if "*" in path else {path, *covered}):
+            self._by_file.setdefault((doubt.host, own), []).append(replace(doubt, path=path))
+
+    def _doubts_around(self, host: str, path: str) -> list[PlaybookEvent]:
+        """Return the doubts about a path and what is below it. Unless it is a written file, add its parents'."""
+        is_written = path in self._run.files.get(host, {})
+        return [
+            doubt
+            for (name, own), doubts in self._by_file.items()
+            if name == host and (_is_below(own, path) or (not is_written and _is_below(path, own)))
+            for doubt in doubts
+        ]
+
+    def _follow_link(self, link: PlaybookEvent) -> None:
+        """Attach to a link the doubts about its target, which may have arisen after the link was made."""
+        is_program = re.search(r"/s?bin/", link.path) and link.names[0] not in self._run.files.get(
+            link.host, {}
+        )
+        if link.host in self._hosts and not is_program:
+            for doubt in self._doubts_around(link.host, link.names[0]):
+                self._add(doubt, link.path)
 
     def _starts_anew(self, event: PlaybookEvent) -> bool:
         """Return whether an edit creates a file that the playbook has deleted, so that no package's text is in it."""
         is_removed = (event.host, event.path) in self._removed
         return is_removed and event.text == "create" and not packaged_text(event.path)
 
-    def _is_own_unit(self, event: PlaybookEvent) -> bool:
-        files = self._hosts[event.host].matching(f"*/systemd/system/{event.path}.service")
-        return bool(program_of(event.path) or files or UNKNOWN in event.path)
-
-    def _find_read_files(self) -> set[tuple[str, str]]:
-        """Return the files that a service reads, or would read if a task had written them."""
-        stack = copy.deepcopy(self._stack)
-        hosts = dict(zip(self._hosts, stack.hosts, strict=False))  # a supplied DCS comes last
-        read = set()
-        for (name, path), doubts in self._by_file.items():
-            if doubts and path not in hosts[name].files and may_be_configuration(path):
-                hosts[name].files[path] = HostFile(b"", path)
-                is_known = kind_by_name(path) or path.endswith(PGPOOL_FILES)
-                if is_known and not path.startswith(("/tmp/", "/var/tmp/")):
-                    read.add((name, path))
-            read.update([(name, path)] if UNKNOWN in path else [])
-        mark_unread_files(stack)
-        for name, host in hosts.items():
-            read.update((name, path) for path, file in host.files.items() if file.is_read)
-        return {(name, path) for name, path in read if not _OF_ACCOUNTS.fullmatch(path)}
+    def _is_own_unit(self, name: str, unit: str) -> bool:
+        return bool(program_of(unit) or unit_files(self._hosts[name], unit) or UNKNOWN in unit)
 
     def _relevant(self) -> Iterator[PlaybookEvent]:
         yield from self._general
         for file, doubts in self._by_file.items():
-            yield from doubts if file in self._read else ()
+            yield from doubts if file in self.read else ()
 
     def require_values(self, playbook: Playbook) -> None:
         """Raise ConfigError if a file lacks a value or could not be rendered, because no lab could run it."""
@@ -127,7 +167,7 @@ class Doubts:
                     event.path or event.task
                 )
         outputs = {}
-        for name, path in sorted(self._read):
+        for name, path in sorted(self.read):
             for variable in _MARKER.findall(f"{path}\n{code_of(self._hosts[name].text(path))}"):
                 if variable.upper().startswith(UNKNOWN) or variable in needed:
                     continue
@@ -189,13 +229,7 @@ class Doubts:
                         description[0],
                         "the lab only adds what ALTER SYSTEM sets to postgresql.conf",
                     )
-                file, _, line = event.task.rpartition(":")
-                difference = LabDifference(
-                    file=file or self._stack.origin,
-                    line=int(line) if line.isdecimal() else None,
-                    yours=description[0],
-                    lab=description[1],
-                )
+                difference = difference_at(event.task or self._stack.origin, *description)
                 differences.setdefault((event.task, *description), difference)
         return [*differences.values(), *self._lost_certificates()]
 
@@ -208,11 +242,15 @@ class Doubts:
             return []
         for event in self._run.of_kind("failed"):
             if event.path.endswith(TLS_SUFFIXES) and event.host in self._hosts:
-                texts = (self._hosts[name].text(path) for name, path in self._read if name == event.host)
+                texts = (self._hosts[name].text(path) for name, path in self.read if name == event.host)
                 if any(posixpath.dirname(event.path) in text for text in texts):
                     yours = "a task copies a certificate or a key that the project lacks"
                     return [LabDifference(file=event.task, yours=yours, lab="the lab makes its own")]
         return []
+
+
+def _is_below(path: str, directory: str) -> bool:
+    return path == directory or path.startswith(posixpath.join(directory, ""))
 
 
 def _matters_from_outside(event: PlaybookEvent, described: Collection[str]) -> bool:
@@ -233,6 +271,11 @@ def _describe(event: PlaybookEvent) -> tuple[str, str] | None:
             return "this task changes the settings of the running cluster", "the lab does not run it"
         case "command" | "module":
             return f"this task may change {event.path}", "the lab does not run it"
+        case "guessed" if event.text.startswith(FAILURE):
+            return (
+                f"a rescue changes {subject} if a task of its block fails",
+                "the lab assumes that none fails",
+            )
         case "guessed":
             return (
                 f"{subject} depends on {event.text}, which Outlast cannot compute",

@@ -21,7 +21,6 @@ from outlast._internal.deployment.red_hat import red_hat_hosts
 from outlast._internal.deployment.services import (
     SERVER_OWNERS,
     STORES,
-    canonical_program,
     configured_services,
     list_units,
     running,
@@ -29,21 +28,20 @@ from outlast._internal.deployment.services import (
     usual_config,
     with_units,
 )
-from outlast._internal.places.ansible.commands import (
-    server_settings,
-    service_changes,
-    started_without_systemd,
-)
+from outlast._internal.places.ansible.commands import started_without_systemd
 from outlast._internal.places.ansible.guest.facts import is_address
-from outlast._internal.places.ansible.guest.journal import CONTROLLER, UNKNOWN, PlaybookEvent
+from outlast._internal.places.ansible.guest.journal import CONTROLLER, TLS_SUFFIXES, UNKNOWN, PlaybookEvent
 from outlast._internal.places.ansible.guest.packaged import DEBIAN_CLUSTER, packaged_text
+from outlast._internal.places.ansible.scheduled import idle_backups
 from outlast._internal.places.ansible.sealed_run import PlaybookRun
+from outlast._internal.places.ansible.settings import server_settings
+from outlast._internal.places.ansible.units import UnitStates, program_of, unit_files, unit_name, unit_states
+from outlast._internal.places.ansible.watchdog import supply_watchdog
 
 _PRESET: Final = "/etc/systemd/system-preset/50-ansible.preset"
 _NAME: Final = re.compile(r"(?!localhost$)[A-Za-z][A-Za-z0-9_.-]*")
 _DEVICE: Final = re.compile(r"""(?m)(?:^\s*interface:?|\bdev)[ \t]+["']?([A-Za-z0-9][A-Za-z0-9_.-]{0,14})""")
 _TEMPORARY: Final = ("/tmp/", "/var/tmp/")
-TLS_SUFFIXES: Final = (".crt", ".key", ".pem")
 _RED_HAT_CLUSTER: Final = re.compile(r"/var/lib/pgsql/(\d+/)?data/(?=\w+\.conf$)")
 _CLONES: Final = re.compile(r"\bstandby +clone\b|\bpg_basebackup\b")
 _TRIGGERS: Final = (".timer", ".socket", ".path", ".mount")
@@ -81,6 +79,11 @@ class RenderedHosts:
         self._choose_devices()
         with contextlib.suppress(ConfigError):  # the review reports a file that cannot be read
             self._supply_store()
+            for name, host in self.by_inventory_name.items():
+                supply_watchdog(self.stack, host, self._events_of(name))
+
+    def _events_of(self, name: str) -> list[PlaybookEvent]:
+        return [event for event in self._run.events if event.host == name]
 
     def _host(self, described: PlaybookEvent) -> StackHost:
         name = re.sub(r"[^A-Za-z0-9_.-]|^[_.-]", "x", described.names[0])
@@ -97,13 +100,17 @@ class RenderedHosts:
     def _set_services(self) -> None:
         red_hat = red_hat_hosts(self.stack.hosts)
         for name, host in self.by_inventory_name.items():
-            at_boot, is_running = _service_states(event for event in self._run.events if event.host == name)
+            states = unit_states(self._events_of(name), host)
+            _switch_off(host, states)
             timers = [
-                f"enable {unit}\n" for unit, is_on in at_boot.items() if is_on and unit.endswith(".timer")
+                f"{'enable' if is_on else 'disable'} {unit}\n"
+                for unit, is_on in states.at_boot.items()
+                if unit.endswith(".timer")
             ]
-            for states in (at_boot, is_running):
-                for unit in [unit for unit in states if unit.endswith(_TRIGGERS)]:
-                    del states[unit]
+            at_boot = {unit: is_on for unit, is_on in states.at_boot.items() if not unit.endswith(_TRIGGERS)}
+            is_running = {
+                unit: is_on for unit, is_on in states.is_running.items() if not unit.endswith(_TRIGGERS)
+            }
             for unit in [unit for unit in is_running if is_running[unit] and unit not in at_boot]:
                 is_packaged = program_of(unit) and not host.matching(f"*/systemd/system/{unit}.service")
                 if is_packaged and host.name not in red_hat:
@@ -121,15 +128,16 @@ class RenderedHosts:
             )
 
     def _note_triggers(self) -> None:
-        """Record each active timer or the like that has no file. The lab itself reports those that have one."""
+        """Record each active timer or the like that has no file, and each backup job that only the lab would run."""
         for name, host in self.by_inventory_name.items():
-            at_boot, is_running = _service_states(event for event in self._run.events if event.host == name)
-            for unit in at_boot | is_running:
-                if not unit.endswith(_TRIGGERS) or not (at_boot.get(unit) or is_running.get(unit)):
-                    continue
-                if not host.matching(f"*/systemd/system/{re.sub(r'@.*[.]', '@.', unit)}"):
+            states = unit_states(self._events_of(name), host)
+            for unit in states.at_boot | states.is_running:
+                is_active = states.at_boot.get(unit) or states.is_running.get(unit)
+                if unit.endswith(_TRIGGERS) and is_active and not unit_files(host, unit):
                     yours = f"a task starts {unit}, whose file no task writes"
                     self.stack.differ(self.stack.origin, yours, "the lab starts only services")
+            for reason in idle_backups(host, states):
+                self.stack.differ(self.stack.origin, reason, "the lab runs the job")
 
     def _add_other_starts(self, name: str, at_boot: dict[str, bool], is_running: dict[str, bool]) -> None:
         """Add units for the programs that a host runs without systemd, and for a Patroni that no task starts."""
@@ -257,18 +265,14 @@ class RenderedHosts:
                 self.stack.differ(self.stack.origin, yours, f"the host has only {devices[0]}")
 
 
-def _service_states(events: Iterable[PlaybookEvent]) -> tuple[dict[str, bool], dict[str, bool]]:
-    """Return whether each unit starts at boot, and whether it runs, as far as the tasks say."""
-    at_boot: dict[str, bool] = {}
-    is_running: dict[str, bool] = {}
-    for event in events:
-        changes = [(event.path, event.text)] if event.kind == "service" else []
-        for unit, state in service_changes(event.text) if event.kind == "command" else changes:
-            if state in ("started", "stopped"):
-                is_running[unit] = state == "started"
-            else:
-                at_boot[unit] = state == "enabled"
-    return at_boot, is_running
+def _switch_off(host: StackHost, states: UnitStates) -> None:
+    """Remove the links of disabled units, and hide masked units behind an empty file, as systemctl does."""
+    for unit in (unit for unit, is_on in states.at_boot.items() if not is_on):
+        for path in host.matching(f"/etc/systemd/system/*.wants/{unit_name(unit)}"):
+            del host.files[path]
+    for unit in states.masked:
+        if unit_files(host, unit) and not states.is_running.get(unit):
+            host.supply(f"/etc/systemd/system/{unit_name(unit)}", "")
 
 
 def _unit_for(host: StackHost, program: str) -> str:
@@ -285,10 +289,6 @@ def _unit_for(host: StackHost, program: str) -> str:
             host.supply("/etc/systemd/system/etcd.service", unit)
         return program if host.matching("/etc/etcd*") else ""
     return {"pgpool": "pgpool2"}.get(program, program) if usual_config(host, program) else ""
-
-
-def program_of(unit: str) -> str:
-    return canonical_program(re.sub(r"[-@]\d.*|@.*", "", unit))
 
 
 def _text_of(hosts: Iterable[StackHost], without: str = "") -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.base.secrets import hide
 from outlast._internal.places.ansible.guest.journal import UNKNOWN
 
@@ -21,6 +22,14 @@ def first_error(text: str) -> str:
         UNKNOWN, ""
     )
     return hide(line)[:_CHARS_MAX].rstrip(". ")
+
+
+def difference_at(task: str, yours: str, lab: str) -> LabDifference:
+    """Return a decisive difference at a task, which is given as a file with or without a line."""
+    file, _, line = task.rpartition(":")
+    if not line.isdecimal():
+        return LabDifference(file=task, yours=yours, lab=lab)
+    return LabDifference(file=file, line=int(line), yours=yours, lab=lab)
 
 
 def hint_for_plugin(error: str) -> str:

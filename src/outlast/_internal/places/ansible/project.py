@@ -12,7 +12,7 @@ from typing import Final
 
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.secrets.names import NameKind, name_kind
-from outlast._internal.places.ansible.guest.journal import COPIES, UNKNOWN, VAULT
+from outlast._internal.places.ansible.guest.journal import COPIES, DECRYPT, UNKNOWN, VAULT
 from outlast._internal.places.ansible.playbook import Playbook, is_host_list
 
 _FILES_MAX: Final = 50_000
@@ -73,6 +73,7 @@ class StagedProject:
         self.root = project_root(playbook)
         self.secrets: dict[str, str] = {}
         self.encrypted: set[str] = set()
+        self._by_digest: dict[str, str] = {}
         self._stage = stage
         self._count = self._size = 0
         self._package_managers: set[bytes] = set()
@@ -155,9 +156,13 @@ class StagedProject:
     def _decrypted(self, match: re.Match[bytes]) -> bytes:
         """Return a stand-in for an encrypted value, with as many lines."""
         name = (match[1] or b"vault").decode()
+        # An undefined variable is noticed even in a condition or a filter, which a marker is not.
+        expression = UNKNOWN + name
         if secret := made_up_secret(name):
             self.encrypted.add(name)
-        # An undefined variable is noticed even in a condition or a filter, which a marker is not.
-        value = secret or f'"{{{{ {UNKNOWN}{name} }}}}"'
+            digest = hashlib.sha256(b"".join(match[0].partition(_ENCRYPTED)[2].split())).hexdigest()[:8]
+            secret = self._by_digest.setdefault(digest, secret)
+            expression = f"'{secret}' | {DECRYPT}('{name}', '{digest}', inventory_hostname | default(''))"
+        value = f'"{{{{ {expression} }}}}"'
         key = match[1] + match[2] if match[1] else b""
         return key + value.encode() + b"\n" * (match[0].count(b"\n") - key.count(b"\n"))

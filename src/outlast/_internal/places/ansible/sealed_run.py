@@ -55,8 +55,7 @@ _USER_SETTING: Final = re.compile(
 _SEARCH_PATHS: Final = ("ANSIBLE_COLLECTIONS_PATH", "ANSIBLE_ROLES_PATH")
 _INSTALLED: Final = ("~/.ansible/collections", "~/.ansible/roles", "/etc/ansible/roles")
 _NO_LOGIN: Final = {
-    "ansible_connection": "local",
-    "ansible_become": False,
+    "ansible_become_method": "sudo",
     **{
         f"ansible_{name}": ""
         for name in ("password", "ssh_pass", "become_password", "become_pass", "sudo_pass")
@@ -72,6 +71,7 @@ class PlaybookRun:
     Attributes:
         log: The end of Ansible's output.
         files: The content of each file by its path, for each host.
+        executables: The files that have an execute bit, each with its host.
         made_up: The secret variables that got made-up values.
         distribution: The hosts' distribution, unless a variable states it.
     """
@@ -80,6 +80,7 @@ class PlaybookRun:
     log: str
     events: list[PlaybookEvent]
     files: dict[str, dict[str, bytes]]
+    executables: set[tuple[str, str]]
     made_up: set[str]
     distribution: str
 
@@ -183,15 +184,17 @@ def _read_run(document: Mapping[str, Any], made_up: set[str], distribution: str)
     for stated in document["events"]:
         texts = {key: _as_user_sees(stated[key]) for key in ("task", "text")}
         events.append(PlaybookEvent(**stated | texts | {"names": tuple(stated["names"])}))
-    files = {
-        host: {
-            posixpath.normpath(f"/{path.lstrip('/')}"): base64.b64decode(text) for path, text in own.items()
-        }
-        for host, own in document["files"].items()
-    }
+    files: dict[str, dict[str, bytes]] = {host: {} for host in document["files"]}
+    executables = set()
+    for host, own in document["files"].items():
+        for stated_path, (content, is_executable) in own.items():
+            path = posixpath.normpath(f"/{stated_path.lstrip('/')}")
+            files[host][path] = base64.b64decode(content)
+            if is_executable:
+                executables.add((host, path))
     made_up = made_up | {event.text for event in events if event.kind == "secret"}
     return PlaybookRun(
-        document["status"], _as_user_sees(document["log"]), events, files, made_up, distribution
+        document["status"], _as_user_sees(document["log"]), events, files, executables, made_up, distribution
     )
 
 

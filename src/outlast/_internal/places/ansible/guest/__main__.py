@@ -23,21 +23,28 @@ def run_playbook() -> None:
     from ansible.plugins.loader import action_loader, callback_loader, filter_loader
 
     from .legacy import install_legacy_hooks
+    from .modules import install_programs
+    from .rescues import install_rescue_hook
     from .roles import install_role_hook
     from .tasks import ACTION, install_hooks
+    from .vault import install_lookup_hook
 
     for loader, name, code in (
         (action_loader, ACTION, "from guest.actions import ActionModule"),
         (callback_loader, "outlast", "from guest.callback import CallbackModule"),
         (filter_loader, "outlast", "from guest.legacy import FilterModule"),
+        (filter_loader, "outlast_vault", "from guest.vault import FilterModule"),
     ):
         directory = WORK / loader.subdir
-        directory.mkdir()
+        directory.mkdir(exist_ok=True)
         (directory / f"{name}.py").write_text(code)
         loader.add_directory(str(directory))
     install_hooks()
     install_legacy_hooks()
+    install_rescue_hook()
     install_role_hook()
+    install_lookup_hook()
+    install_programs()
     os.register_at_fork(after_in_child=gc.disable)  # a collection would copy all memory for each task
     playbooks = list(map(_as_playbook, request()["playbooks"]))
     first = Path(playbooks[0]).with_name(".outlast-facts.yml")  # beside it, to get the same group_vars
@@ -55,13 +62,14 @@ def _as_playbook(path: str) -> str:
     return str(playbook)
 
 
-def read_files(root: Path) -> dict[str, str]:
-    """Return a host's files in base64, by path. A link becomes a copy."""
+def read_files(root: Path) -> dict[str, tuple[str, bool]]:
+    """Return a host's files by path, each in base64 and with whether it is executable. A link becomes a copy."""
     files = {}
     for directory, _, names in os.walk(root, followlinks=True):
         for file in (Path(directory, name) for name in names):
             if file.is_file() and file.stat().st_size <= _FILE_BYTES_MAX:
-                files[f"/{file.relative_to(root)}"] = base64.b64encode(file.read_bytes()).decode()
+                content = base64.b64encode(file.read_bytes()).decode()
+                files[f"/{file.relative_to(root)}"] = (content, bool(file.stat().st_mode & 0o111))
     return files
 
 

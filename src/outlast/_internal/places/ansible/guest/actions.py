@@ -3,42 +3,37 @@
 from __future__ import annotations
 
 import base64
-import json
+import contextlib
+import posixpath
 import re
 import shlex
 import subprocess
-from collections.abc import Mapping
+from collections.abc import Iterator
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any, Final
 
 from ansible.errors import AnsibleError
-from ansible.playbook.task import Task
 from ansible.plugins.action import ActionBase
 
-from .clones import follow_clone
+from .accounts import Account
+from .copies import COPIERS, UnavailableSourceError, copy_files
+from .edits import EDITORS, edit_file
 from .facts import facts_of
-from .files import PATH_ARGUMENTS, Arguments, HostFiles, full_path, is_set, path_in
+from .files import HostFiles, is_set, path_in
 from .journal import CONTROLLER, UNKNOWN, VAULT, PlaybookEvent, record, request
+from .modules import Arguments, RealActions
+from .rescues import RESCUE, note_possible_failure
 from .shell_edits import apply_edits
-from .tasks import FACTS, registered_names, stated_task
+from .skipped import record_command, record_module
+from .targets import COMMANDS, SERVICES, WRITERS, command_in, runner_of, subject_of, target_of, unit_in
+from .tasks import CHECKS, FACTS, registered_names, stated_task
 from .unknowns import Certainty, conditions_of, expressions_in, find_unknown, mark
 
-_EDITORS: Final = {
-    **{name: f"ansible.modules.{name}" for name in ("lineinfile", "blockinfile", "replace")},
-    "ini_file": "ansible_collections.community.general.plugins.modules.ini_file",
-    "postgresql_pg_hba": "ansible_collections.community.postgresql.plugins.modules.postgresql_pg_hba",
-}
-WRITERS: Final = ("template", "copy", "assemble", "file", *_EDITORS)
-SERVICES: Final = ("service", "systemd", "systemd_service", "sysvinit")
-COMMANDS: Final = ("command", "shell", "raw", "script", "expect")
+RESCUED: Final = "outlast_rescued"
+"""A key of the result of a task that failed so that its rescue runs."""
 _FACT_MODULES: Final = {"package_facts": "packages", "service_facts": "services"}
 _UNDEFINED: Final = re.compile(r"'(\w+)' is undefined")
 _UNDEFINED_MAX: Final = 50
-_RUN_FILE: Final = re.compile(
-    r"""(?m)(?:^|[;&<]|\b(?:ba)?sh |\bsudo | -[cf] )[ "']*(/[\w./-]+\.(?:sh|sql))\b"""
-)
-"""Matches a script that a command runs."""
 _INCLUDED: Final = re.compile(r"""['"]([\w./-]+\.\w+)['"]""")
 
 
@@ -46,17 +41,6 @@ def undefined_in(error: object) -> str:
     """Return the variable that an error calls undefined, or ""."""
     found = _UNDEFINED.search(str(error))
     return found[1] if found else ""
-
-
-def target_of(task: Task, delegate: str, variables: Mapping[str, Any]) -> str:
-    """Return the inventory's name for the host on which a task acts."""
-    if delegate in (CONTROLLER, "127.0.0.1") or task.connection == "local":
-        return CONTROLLER
-    if delegate and delegate not in variables["groups"]["all"]:
-        for host in variables["groups"]["all"]:
-            if variables["hostvars"][host].get("ansible_host") == delegate:
-                return str(host)
-    return str(delegate or variables["inventory_hostname"])
 
 
 class ActionModule(ActionBase):  # type: ignore[misc]
@@ -69,17 +53,18 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         self._stated = stated_task(self._task)
         self._variables = dict(task_vars)
         self._expressions = [*conditions_of(self._task), *expressions_in(self._stated.arguments)]
-        self._path = ""
         host = target_of(self._task, self._task.delegate_to or "", task_vars)
-        self._files = HostFiles(host, self._task.get_path())
+        account = Account.of(host, self._task, task_vars, self._template_or_blank)
+        self._files = HostFiles(account, self._task.get_path())
         for name in task_vars:
             if name.startswith(VAULT):
                 record(PlaybookEvent("vault", path=str(task_vars[name])))
         result, undefined = self._run_with_stand_ins()
+        self._files.record_versions()
         unknown = (
             find_unknown(self._expressions, task_vars) if self._files.touched or self._task.register else ""
         )
-        for path in self._files.touched:
+        for path in dict.fromkeys(self._files.touched):
             for name in undefined:
                 self._files.record("undefined", path, name)
             if unknown:
@@ -107,16 +92,23 @@ class ActionModule(ActionBase):  # type: ignore[misc]
                 undefined.append(name)
             self._variables = {**self._variables, name: request()["secrets"].get(name, UNKNOWN + name)}
 
-    def _arguments(self) -> dict[str, Any]:
+    def _template_or_blank(self, value: object) -> Any:
+        try:
+            return self._templar.template(value)
+        except AnsibleError:
+            return ""
+
+    def _with_defaults(self) -> dict[str, Any]:
+        """Return the task's arguments before templating, with those of ``module_defaults``."""
         stated: dict[str, Any] = {}
         for defaults in self._task.module_defaults or ():
             for action, values in defaults.items():
                 if action.rpartition(".")[2] == self._stated.module:
                     stated.update(values)
-        stated.update(self._stated.arguments)
-        if self._stated.module in WRITERS:  # so that an error in another argument can name the file
-            self._path = path_in(self._templar.template({"path": path_in_stated(stated)}))
-        arguments = dict(self._templar.template(stated))
+        return {**stated, **self._stated.arguments}
+
+    def _arguments(self) -> dict[str, Any]:
+        arguments = dict(self._templar.template(self._with_defaults()))
         for key in ("_variable_params", "_raw_params"):
             if isinstance(arguments.get(key), dict):
                 arguments = {**arguments.pop(key), **arguments}
@@ -127,12 +119,15 @@ class ActionModule(ActionBase):  # type: ignore[misc]
 
     def _fail(self, error: Exception) -> dict[str, Any]:
         module = self._stated.module
-        if module in (*WRITERS, *SERVICES, "sysctl"):
-            path = full_path(self._path) if self._path else ""
-            self._files.record("failed", path, str(error), (module,))
-            self._files.touched += filter(None, [path])
+        if module in (*WRITERS, *SERVICES):
+            subject = subject_of(module, self._with_defaults(), self._files, self._template_or_blank)
+            if subject is not None:
+                self._files.record("failed", subject, str(error), (module,))
+                self._files.touched += filter(None, [subject])
         else:
-            self._skip(self._stated.arguments)
+            stated = self._stated.arguments
+            self._skip({key: self._template_or_blank(value) or value for key, value in stated.items()})
+        note_possible_failure(self._variables)
         self._certainty = "unknown"
         return self._unknown_result()
 
@@ -144,7 +139,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             return {"ansible_facts": facts_of(self._variables["inventory_hostname"], self._variables)}
         if module == "hostname":
             return {"ansible_facts": facts_of(files.host, self._variables, arguments["name"])}
-        if module in ("fail", "assert"):
+        if module in CHECKS:
             return self._check(arguments)
         if module == "stat":
             return self._stat(arguments)
@@ -154,24 +149,29 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         if self._task.check_mode:
             self._certainty = "unknown"
             return self._unknown_result()
-        if module in _EDITORS:
-            return files.edit(_EDITORS[module], arguments)
-        if module in WRITERS:
-            self._write(arguments)
-            return {"dest": path_in(arguments), "path": path_in(arguments)}
-        if module in SERVICES:
+        if module in EDITORS:
+            return self._edit(arguments)
+        if module in COPIERS:
+            with contextlib.suppress(UnavailableSourceError):
+                return self._copy(arguments)
+        if module in SERVICES and arguments.get("scope", "system") == "system":
             self._set_service(arguments)
-        elif module == "sysctl" and arguments.get("state", "present") == "present":
-            line = f"{arguments.get('name') or arguments['key']} = {arguments.get('value', arguments.get('val'))}"
-            files.append(arguments.get("sysctl_file", "/etc/sysctl.conf"), line)
-        elif module == "cron" and "job" in arguments and arguments.get("state", "present") == "present":
-            times = [str(arguments.get(key, "*")) for key in ("minute", "hour", "day", "month", "weekday")]
-            when = f"@{arguments['special_time']}" if arguments.get("special_time") else " ".join(times)
-            files.append("/etc/cron.d/ansible", f"{when} {arguments.get('user', 'root')} {arguments['job']}")
+        elif self._is_made_already(arguments):
+            return {"changed": False, "rc": 0, "stdout": "", "stdout_lines": [], "stderr": ""}
         elif not self._edit_by_command(arguments):
             self._skip(arguments)
+        if not self._stated.may_fail and module != "debug":
+            note_possible_failure(self._variables)
         self._certainty = "unknown" if self._stated.may_fail else "succeeded"
         return self._unknown_result()
+
+    def _is_made_already(self, arguments: Arguments) -> bool:
+        """Return whether Ansible would leave a command out, because the file that it creates exists."""
+        if self._stated.module not in COMMANDS or not arguments.get("creates"):
+            return False
+        return self._files.locate(
+            posixpath.join(arguments.get("chdir") or "", arguments["creates"])
+        ).is_file()
 
     def _edit_by_command(self, arguments: Arguments) -> bool:
         """Apply a command that only edits files, and return whether it was one."""
@@ -188,66 +188,40 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         except subprocess.SubprocessError:
             return False
 
-    def _write(self, arguments: Arguments) -> None:
-        module, files = self._stated.module, self._files
-        if module == "file":
-            files.set_state(arguments)
-            is_removal = arguments.get("state") == "absent"
-            if is_removal and not find_unknown(self._expressions, self._variables, strictly=True):
-                files.record("removed", full_path(path_in(arguments)))
-        elif module == "template":
-            self._render(arguments)
-        elif "content" in arguments:
-            content = arguments["content"]
-            text = json.dumps(content) if isinstance(content, (dict, list)) else str(content)
-            files.put(arguments, "", text.encode(), self._task.get_path())
-        else:
-            stated = arguments["src"]
-            is_remote = is_set(arguments, "remote_src", default=module == "assemble")
-            source = files.locate(stated) if is_remote else Path(self._find_needle("files", stated))
-            (files.assemble if module == "assemble" else files.copy)(arguments, source)
+    def _real_actions(self) -> RealActions:
+        return RealActions(self, self._variables, self._stated.arguments)
 
-    def _render(self, arguments: Arguments) -> None:
-        """Run Ansible's own ``template``, and take the file that it would hand to ``copy``."""
-        source = Path(self._find_needle("templates", arguments["src"]))
-        text = source.read_text(errors="replace")
-        included = [source.parent / name for name in _INCLUDED.findall(" ".join(expressions_in(text)))]
-        self._expressions += expressions_in(
-            [text, *(file.read_text() for file in included if file.is_file())]
-        )
+    def _edit(self, arguments: Arguments) -> dict[str, Any]:
+        result = edit_file(self._stated.module, arguments, self._files)
+        is_removal = self._stated.module == "file" and arguments.get("state") == "absent"
+        if is_removal and not find_unknown(self._expressions, self._variables, strictly=True):
+            self._files.record("removed", self._files.full_path(path_in(arguments)))
+        return {**result, "changed": True} if is_removal else result  # a package may have made the file
 
-        def copy_action(_name: str, task: Task, **_others: object) -> SimpleNamespace:
-            self._files.put(arguments, source.name, Path(task.args["src"]).read_bytes(), str(source))
-            return SimpleNamespace(run=lambda **_variables: {})
-
-        loaders = SimpleNamespace(action_loader=SimpleNamespace(get=copy_action))
-        result = self._run_real("template", arguments, loaders)
-        if result.get("failed"):
-            raise AnsibleError(result.get("msg"))
-
-    def _run_real(self, module: str, arguments: Arguments, loaders: object) -> dict[str, Any]:
-        task = self._task.copy()
-        task.args = dict(arguments)
-        task.untemplated_args = self._stated.arguments  # before 2.19, assert reads its claims there
-        action = self._shared_loader_obj.action_loader.get(
-            f"ansible.builtin.{module}",
-            task=task,
-            connection=self._connection,
-            play_context=self._play_context,
-            loader=self._loader,
-            templar=self._templar,
-            shared_loader_obj=loaders,
-        )
-        action._shared_loader_obj = loaders  # since 2.19, the constructor ignores that argument
-        return dict(action.run(task_vars=self._variables))
+    def _copy(self, arguments: Arguments) -> dict[str, Any]:
+        module, delegate = self._stated.module, self._task.delegate_to or ""
+        if module == "template":
+            self._expressions += _expressions_of_template(
+                Path(self._find_needle("templates", arguments["src"]))
+            )
+        elif module == "synchronize":
+            is_from_host = delegate and runner_of(self._task, delegate, self._variables) != CONTROLLER
+            if is_from_host or arguments.get("mode") == "pull":
+                raise UnavailableSourceError
+        return copy_files(module, arguments, self._files, self._real_actions())
 
     def _check(self, arguments: Arguments) -> dict[str, Any]:
-        """Record that the playbook would stop here, unless that rests on a task that was not run."""
+        """Fail into a rescue, or record that the playbook stops here, unless that rests on a task that was not run."""
         claims = self._stated.arguments.get("that", [])
         self._expressions += map(str, claims if isinstance(claims, list) else [claims])
-        if self._stated.may_fail or find_unknown(self._expressions, self._variables, strictly=True):
+        if self._stated.may_fail:
             return {}
-        result = self._run_real(self._stated.module, arguments, self._shared_loader_obj)
+        if find_unknown(self._expressions, self._variables, strictly=True):
+            note_possible_failure(self._variables)
+            return {}
+        result = self._real_actions().run(self._stated.module, arguments)
+        if result.get("failed") and RESCUE in self._variables:
+            return {**result, RESCUED: True}
         if result.get("failed"):
             self._files.record("stopped", text=str(result.get("msg")))
         return {}
@@ -259,36 +233,37 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         return {**result, "changed": False}
 
     def _set_service(self, arguments: Arguments) -> None:
-        name = str(arguments.get("name") or arguments.get("service") or arguments.get("unit") or "")
-        if not name:
+        if is_set(arguments, "daemon_reload") or is_set(arguments, "daemon-reload"):
+            self._files.record("service", text="reread")
+        unit = unit_in(arguments)
+        if not unit:
             return
-        unit = name.removesuffix(".service")
         self._files.touched.append(unit)
+        if arguments.get("masked") is not None:
+            self._files.record("service", unit, "masked" if is_set(arguments, "masked") else "unmasked")
         if arguments.get("enabled") is not None:
             self._files.record("service", unit, "enabled" if is_set(arguments, "enabled") else "disabled")
-        if is_set(arguments, "masked"):
-            self._files.record("service", unit, "masked")
         if state := arguments.get("state"):
-            self._files.record("service", unit, "stopped" if state == "stopped" else "started")
+            if state == "reloaded":  # the module starts a service that is not running
+                self._files.record("service", unit, "started")
+            self._files.record("service", unit, str(state))
 
     def _skip(self, arguments: Arguments) -> None:
-        """Record a task that is not run, so that Outlast can tell whether it would have changed a file."""
-        if self._stated.module not in COMMANDS:
-            self._files.record(
-                "module", path_in(arguments), json.dumps(arguments, default=str), (self._stated.module,)
-            )
+        """Record a task that is not run."""
+        module = self._stated.module
+        if module not in COMMANDS:
+            record_module(module, arguments, self._files)
             return
         command = command_in(arguments)
-        if self._stated.module == "script":
+        if module == "script":
             try:
-                command = Path(self._find_needle("files", command.split()[0])).read_text(errors="replace")
+                script = Path(self._find_needle("files", command.split()[0]))
+                command += f"\n{script.read_text(errors='replace')}"
             except AnsibleError as error:
                 self._files.record("failed", text=str(error), names=("script",))
-        scripts = tuple(path for path in _RUN_FILE.findall(command) if self._files.locate(path).is_file())
-        for path in scripts:
-            command += "\n" + self._files.locate(path).read_text(errors="replace")
-        self._files.record("command", text=command, names=scripts)
-        follow_clone(command, HostFiles(self._files.host, self._task.get_path()))
+        record_command(
+            command, arguments, self._files, find_unknown(conditions_of(self._task), self._variables)
+        )
 
     def _unknown_result(self) -> dict[str, Any]:
         if fact := _FACT_MODULES.get(self._stated.module):
@@ -303,11 +278,8 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         return {**texts, "stdout_lines": [value], "stderr": "", "rc": int(self._stated.may_fail), "files": []}
 
 
-def path_in_stated(arguments: Arguments) -> object:
-    """Return the file that a task names, as the object from which Ansible can tell that it may be templated."""
-    return next((arguments[key] for key in PATH_ARGUMENTS if key in arguments), "")
-
-
-def command_in(arguments: Arguments) -> str:
-    stated = arguments.get("_raw_params") or arguments.get("cmd") or arguments.get("command")
-    return str(stated or " ".join(map(str, arguments.get("argv", ()))))
+def _expressions_of_template(source: Path) -> Iterator[str]:
+    """Yield the expressions of a template, and of those that it includes."""
+    text = source.read_text(errors="replace")
+    included = [source.parent / name for name in _INCLUDED.findall(" ".join(expressions_in(text)))]
+    return expressions_in([text, *(file.read_text() for file in included if file.is_file())])

@@ -16,16 +16,29 @@ from ansible.playbook.task import Task
 from ansible.plugins.callback import CallbackBase
 from ansible.template import Templar
 
-from .actions import COMMANDS, SERVICES, WRITERS, command_in, path_in_stated, target_of, undefined_in
-from .clones import follow_clone
-from .files import HostFiles, full_path
+from .accounts import Account
+from .actions import RESCUED, undefined_in
+from .files import HostFiles
 from .journal import PACKAGE_MODULES, EventKind, PlaybookEvent, record
-from .tasks import CHANGE_VARIABLES, INCLUDES, registered_names, stated_task
+from .skipped import record_command, record_module
+from .targets import COMMANDS, SERVICES, WRITERS, command_in, subject_of, target_of
+from .tasks import CHANGE_VARIABLES, CHECKS, INCLUDES, registered_names, stated_task
 from .unknowns import STATED_NAMES, conditions_of, expressions_in, find_unknown, mark, want_secret
 
 _PLACES_HOST: Final = ("name", "host", "hostname", "groups", "group", "groupname")
+_CHANGE_NO_HOST: Final = (
+    *CHECKS,
+    *CHANGE_VARIABLES,
+    "debug",
+    "set_fact",
+    "meta",
+    "stat",
+    "slurp",
+    "wait_for",
+)
 _MAY_MATTER: Final = re.compile(
-    rf"\b({'|'.join((*WRITERS, *SERVICES, *COMMANDS))}|set_fact|(include|import)\w*):"
+    rf"\b({'|'.join((*WRITERS, *SERVICES, *COMMANDS))}|set_fact|(include|import)\w*|(local_)?action"
+    r"|git|subversion|patch|get_url|uri|modprobe|postgresql_(set|alter_system|query|script)|etcd3|consul_kv):"
 )
 
 
@@ -94,8 +107,8 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
         if module in PACKAGE_MODULES and find_unknown(
             conditions_of(task), self._variables(result._host, task), strictly=True
         ):  # on a real host, it may bring back a deleted file
-            record(PlaybookEvent("module", result._host.name, task.get_path(), names=(module,)))
-        if module not in (*WRITERS, *SERVICES, *COMMANDS, *INCLUDES, "sysctl") and not task.register:
+            record(PlaybookEvent("module", result._host.name, task.get_path(), text="{}", names=(module,)))
+        if module in _CHANGE_NO_HOST and not task.register:
             return
         # A task that was not run, such as initdb, may have made the file whose absence skipped this one.
         writes_content = module in WRITERS and module != "file"
@@ -112,6 +125,8 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
         task, outcome = result._task, result._result
         if outcome.get("results"):
             return  # each item was reported
+        if outcome.get(RESCUED):
+            return
         message = str(outcome.get("message") or outcome.get("msg"))  # include_vars uses the former
         if want_secret(undefined_in(message)):
             return
@@ -120,7 +135,7 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
             for name in task.args:
                 if not want_secret(name):
                     mark(result._host.name, name, "unknown")
-        elif task.ignore_errors:
+        elif task.ignore_errors or stated_task(task).module in CHECKS:
             self._record_lost(result, "failed", message)
         else:
             record(PlaybookEvent("stopped", result._host.name, task.get_path(), text=message))
@@ -158,18 +173,20 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
                 return ""
 
         host = target_of(task, template(task.delegate_to or ""), variables)
-        if stated.module in COMMANDS:
-            command = command_in(template(stated.arguments) or stated.arguments)
-            record(PlaybookEvent("command", host, task.get_path(), text=command))
-            follow_clone(command, HostFiles(host, task.get_path()))  # the lab clones each standby anyway
-        elif stated.module in (*WRITERS, *SERVICES, *INCLUDES, "sysctl"):
-            path = "" if stated.module in INCLUDES else str(template(path_in_stated(stated.arguments)))
-            if stated.module == "sysctl":
-                path = "/etc/sysctl.conf"
-            path = (
-                full_path(path) if path and stated.module not in SERVICES else path.removesuffix(".service")
-            )
-            record(PlaybookEvent(kind, host, task.get_path(), path, text, (stated.module,)))
+        files = HostFiles(Account.of(host, task, variables, template), task.get_path())
+        if stated.module in INCLUDES:
+            files.record(kind, text=text, names=(stated.module,))
+        elif stated.module in (*WRITERS, *SERVICES):
+            subject = subject_of(stated.module, stated.arguments, files, template)
+            if subject is not None:
+                files.record(kind, subject, text, (stated.module,))
+        elif stated.module not in _CHANGE_NO_HOST:
+            arguments = {key: template(value) or value for key, value in stated.arguments.items()}
+            condition = text if kind == "guessed" else "a condition"
+            if stated.module in COMMANDS:
+                record_command(command_in(arguments), arguments, files, condition)
+            else:
+                record_module(stated.module, arguments, files, condition)
 
 
 def _may_matter(include: Task) -> bool:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 import re
+import shutil
+from pathlib import Path
 from typing import Final
 
 from .files import HostFiles
@@ -23,7 +25,11 @@ def follow_clone(command: str, files: HostFiles) -> None:
                 directory = f"/{config.parent.relative_to(HOSTS / source)}"
                 is_target = "clone" in clone[1] or not words.isdisjoint((directory, f"{directory}/"))
                 if is_target and not directory.startswith(("/etc/", "/tmp", "/usr/lib/")):
-                    files.copy({"src": f"{directory}/", "dest": directory}, config.parent)
+                    for file in filter(Path.is_file, sorted(config.parent.rglob("*"))):
+                        path = f"{directory}/{file.relative_to(config.parent)}"
+                        files.put(path, file.read_bytes(), str(file))
+                        shutil.copymode(file, files.locate(path))
+    files.record_versions()
 
 
 def _named_hosts(words: set[str]) -> set[str]:

@@ -16,18 +16,27 @@ UNKNOWN: Final = "OUTLAST_UNKNOWN_"
 """The start of the text that stands for an unknown value. The name of its variable follows."""
 VAULT: Final = "outlast_vault_"
 """The start of the name of the only variable in the copy of an encrypted or huge file. Its value is the path."""
+DECRYPT: Final = "outlast_decrypted"
+"""The filter that records the use of an encrypted value."""
+FAILURE: Final = "outlast_failure_"
+"""The start of the name that stands for a failure in a block. The block's number follows."""
 CONTROLLER: Final = "localhost"
+TLS_SUFFIXES: Final = (".crt", ".key", ".pem")
 PACKAGE_MODULES: Final = ("apt", "dnf", "dnf5", "yum", "package", "pip")
 
 EventKind = Literal[
     "host",  # path: its address; text: the same, or "" if it is made up; names: its names and addresses
     "wrote",  # the whole file; text: its template; names: the host's files that it is a copy of
     "edited",
+    "version",  # text: the file's content after a task
+    "merged",  # a directory has got the files of another; names: that one
+    "linked",  # names: the link's target
+    "permitted",  # a task sets the owner, the group or the mode
     "directory",
     "removed",  # by a task that is certain to run
     "packaged",  # an edit of a file that the playbook has not written
-    "service",  # path: the unit; text: enabled, disabled, started or stopped
-    "command",  # text: a command that was not run; names: the scripts that it runs, whose text follows
+    "service",  # path: the unit; text: its new state, such as enabled, or restarted, reloaded or reread
+    "command",  # text: a command that was not run, then its scripts; names: those scripts; path: its directory
     "module",  # text: the arguments of a task that was not run; names: its module
     "undefined",  # text: the variable
     "unset",  # names: the variables that a task could not set; text: the error
@@ -39,6 +48,7 @@ EventKind = Literal[
     "legacy",  # text: a keyword that Ansible has removed, and that was translated
     "unmatched",  # text: the hosts of a play, if the inventory has none of them
     "absent",  # text: a role that is not installed
+    "decrypted",  # text: the stand-in for an encrypted value; names: its variable; path: its digest
     "vault",  # path: an encrypted file that Ansible loaded
 ]
 
@@ -68,6 +78,8 @@ class PlaybookEvent:
     Attributes:
         task: The task's file and line.
         path: The host's file that it concerns, or "" if that is not known.
+        condition: The unknown value that decides whether a task that was not run would run, or "".
+        user: The account under which such a task would run.
     """
 
     kind: EventKind
@@ -76,6 +88,8 @@ class PlaybookEvent:
     path: str = ""
     text: str = ""
     names: tuple[str, ...] = ()
+    condition: str = ""
+    user: str = ""
 
 
 @functools.cache

@@ -16,6 +16,7 @@ from .journal import PlaybookEvent, record
 
 _INCLUDE: Final = ("include", "ansible.builtin.include", "ansible.legacy.include")
 _REMOVED_KEYWORD: Final = re.compile(r"(sudo|su)(_(user|pass|exe|flags))?|always_run|static|accelerate\w*")
+_BECOME: Final = {"sudo": "become", "su": "become", "sudo_user": "become_user", "su_user": "become_user"}
 _TESTS_AS_FILTERS: Final = (
     *("changed", "failed", "skipped", "succeeded", "success"),
     *("match", "search", "version_compare"),
@@ -52,12 +53,14 @@ def install_legacy_hooks() -> None:
 
 
 def with_modern_keywords(data: Any) -> Any:
-    """Return a copy of a play, a block or a task without keywords such as ``sudo``, and with ``vars`` as a mapping."""
+    """Return a copy of a play, a block or a task with ``become`` for ``sudo``, and with ``vars`` as a mapping."""
     changed = copy.copy(data)  # the copy keeps the file and the line
     for key in data:
         if _REMOVED_KEYWORD.fullmatch(str(key)):
             record(PlaybookEvent("legacy", text=str(key)))
-            del changed[key]
+            value = changed.pop(key)
+            if key in _BECOME:
+                changed.setdefault(_BECOME[key], value)
     if isinstance(data.get("vars"), list):
         record(PlaybookEvent("legacy", text="a list as vars"))
         changed["vars"] = {name: value for entry in data["vars"] for name, value in entry.items()}

@@ -60,7 +60,7 @@ def _apply(edit: dict[str, str], files: HostFiles, shell: str) -> None:
         with files.open_for_edit(_path(edit)).open("ab") as file:
             file.write(content)
     else:
-        files.put({"dest": _path(edit)}, "", content, "")
+        files.put(_path(edit), content)
 
 
 def _run(shell: str, command: str) -> bytes:

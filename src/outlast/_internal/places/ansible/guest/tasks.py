@@ -9,9 +9,11 @@ from typing import Any, Final
 from ansible.parsing.mod_args import ModuleArgsParser
 from ansible.playbook.play import Play
 from ansible.playbook.task import Task
+from ansible.plugins.loader import connection_loader
 
 from .journal import CONTROLLER
 from .legacy import with_modern_keywords
+from .rescues import RESCUE, trusted
 
 ACTION: Final = "outlast_stand_in"
 FACTS: Final = "outlast_facts"
@@ -20,9 +22,11 @@ INCLUDES: Final = ("include_tasks", "include_role")
 CHANGE_VARIABLES: Final = ("include_vars", "add_host", "group_by")
 _NATIVE: Final = (*INCLUDES, *CHANGE_VARIABLES, "import_tasks", "import_role", "meta", "set_fact")
 """The modules that stay as they are. They reach no host."""
+CHECKS: Final = ("fail", "assert")
 _KEPT_KEYWORDS: Final = (
     *("name", "when", "loop", "loop_control", "vars", "register", "notify", "listen", "tags"),
     *("delegate_to", "delegate_facts", "run_once", "connection", "check_mode", "module_defaults"),
+    *("become", "become_user", "remote_user"),
 )
 
 
@@ -65,6 +69,25 @@ def install_hooks() -> None:
     load_task, load_play = Task.preprocess_data, Play.preprocess_data
     Task.preprocess_data = lambda task, data: load_task(task, _hand_over(data))
     Play.preprocess_data = lambda play, data: load_play(play, _without_interaction(data))
+    _replace_connections()
+
+
+def _replace_connections() -> None:
+    """Give every task the local connection, which needs no collection. Its variables still name the stated one."""
+    load = connection_loader.get_with_context
+
+    def load_local(name: str, *arguments: object, **options: object) -> Any:
+        loaded = load("local", *arguments, **options)
+        update = loaded.object.update_vars
+
+        def update_vars(variables: dict[str, Any]) -> None:
+            variables.setdefault("ansible_connection", name)
+            update(variables)
+
+        loaded.object.update_vars = update_vars
+        return loaded
+
+    connection_loader.get_with_context = load_local
 
 
 def _hand_over(data: Any) -> Any:
@@ -80,6 +103,10 @@ def _hand_over(data: Any) -> Any:
     for key in data:
         if key not in (*_KEPT_KEYWORDS, "ignore_errors") and not key.startswith("with_"):
             del changed[key]
+    if stated.module in CHECKS and not stated.may_fail:
+        changed["ignore_errors"] = trusted(f"{{{{ {RESCUE} is not defined }}}}")
+    if str(data.get("changed_when")).lower() in ("false", "true"):  # it decides whether a handler runs
+        changed["changed_when"] = data["changed_when"]
     if "local_action" in data:
         changed["delegate_to"] = CONTROLLER
     changed[f"ansible.legacy.{ACTION}"] = {"number": len(_STATED)}

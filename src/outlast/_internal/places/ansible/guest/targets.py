@@ -1,0 +1,80 @@
+"""Finds the host and the file on which a task acts, whether or not it runs."""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Callable, Mapping
+from typing import Any, Final
+
+from ansible.playbook.task import Task
+
+from .copies import COPIERS
+from .edits import EDITORS, edited_path
+from .files import PATH_ARGUMENTS, HostFiles, path_in
+from .journal import CONTROLLER
+from .modules import Arguments
+from .tasks import stated_task
+
+WRITERS: Final = (*COPIERS, *EDITORS)
+SERVICES: Final = ("service", "systemd", "systemd_service", "sysvinit")
+COMMANDS: Final = ("command", "shell", "raw", "script", "expect")
+_LOCATING: Final = (*PATH_ARGUMENTS, "src", "state", "user", "cron_file", "sysctl_file", "service", "unit")
+
+
+def runner_of(task: Task, delegate: str, variables: Mapping[str, Any]) -> str:
+    """Return the inventory's name for the host on which a task runs."""
+    if delegate in (CONTROLLER, "127.0.0.1") or _is_local(task, variables):
+        return CONTROLLER
+    if delegate and delegate not in variables["groups"]["all"]:
+        for host in variables["groups"]["all"]:
+            if variables["hostvars"][host].get("ansible_host") == delegate:
+                return str(host)
+    return str(delegate or variables["inventory_hostname"])
+
+
+def _is_local(task: Task, variables: Mapping[str, Any]) -> bool:
+    """Return whether a task bypasses its host's connection. A variable overrides the keyword."""
+    of_host = variables["hostvars"][variables["inventory_hostname"]].get("ansible_connection")
+    if task.get_vars().get("ansible_connection") == "local":
+        return bool(of_host != "local")
+    return task.connection == "local" and of_host in (None, "local")
+
+
+def target_of(task: Task, delegate: str, variables: Mapping[str, Any]) -> str:
+    """Return the inventory's name for the host whose files a task changes."""
+    stated, runner = stated_task(task), runner_of(task, delegate, variables)
+    if stated.module != "synchronize":
+        return runner
+    if stated.arguments.get("mode") == "pull":
+        return runner if delegate else CONTROLLER
+    return runner_of(task, "", variables)
+
+
+def unit_in(arguments: Arguments) -> str:
+    name = arguments.get("name") or arguments.get("service") or arguments.get("unit") or ""
+    return str(name).removesuffix(".service")
+
+
+def subject_of(
+    module: str, stated: Arguments, files: HostFiles, template: Callable[[Any], Any]
+) -> str | None:
+    """Return the path or the unit that a task changes, "" if that is unknown, or None if it changes no content.
+
+    Args:
+        stated: The arguments before templating. Others than those that are needed here may be undefined.
+        template: Returns a value after templating, or "" if that fails.
+    """
+    arguments = {key: template(stated[key]) for key in _LOCATING if key in stated}
+    if module in SERVICES:
+        return unit_in(arguments)
+    if module == "file" and arguments.get("state", "file") in ("file", "directory", "touch"):
+        return None
+    path = edited_path(module, arguments, files) if module in EDITORS else path_in(arguments)
+    if module in ("copy", "template") and path and files.is_directory(path):
+        path = posixpath.join(path, posixpath.basename(str(arguments.get("src", ""))))
+    return files.full_path(path) if path else ""
+
+
+def command_in(arguments: Arguments) -> str:
+    stated = arguments.get("_raw_params") or arguments.get("cmd") or arguments.get("command")
+    return str(stated or " ".join(map(str, arguments.get("argv", ()))))

@@ -1,0 +1,89 @@
+"""Finds what a playbook leaves behind that would work in the lab, but not on the real hosts."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Collection, Iterator
+from dataclasses import replace
+from typing import Final
+
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.deployment.commands import code_of
+from outlast._internal.deployment.discovery.file_names import kind_by_name
+from outlast._internal.places.ansible.encrypted import SECRET
+from outlast._internal.places.ansible.guest.journal import VAULT, PlaybookEvent
+from outlast._internal.places.ansible.hosts import RenderedHosts
+from outlast._internal.places.ansible.messages import difference_at
+from outlast._internal.places.ansible.sealed_run import PlaybookRun
+from outlast._internal.places.ansible.settings import lasting_pause
+from outlast._internal.places.ansible.units import package_changes, program_of, unit_changes
+
+_INTERPRETER: Final = r"(?:(?:\S*/)?(?:(?:ba|da)?sh|python[\d.]*|perl|source)|\.)(?: +-\w+)* +"
+
+
+def leftovers(
+    run: PlaybookRun, hosts: RenderedHosts, read: Collection[tuple[str, str]]
+) -> list[LabDifference]:
+    """Return the decisive differences, one for each task.
+
+    Args:
+        read: The files that the services read, each with its host's name in the inventory.
+    """
+    found = [*_unusable_files(run, hosts, read), *_removed_programs(run)]
+    if pause := lasting_pause(run.events):
+        found.append(
+            difference_at(pause.task, "this task pauses automatic failover", "the lab does not run it")
+        )
+    return [difference for index, difference in enumerate(found) if difference not in found[:index]]
+
+
+def _unusable_files(
+    run: PlaybookRun, hosts: RenderedHosts, read: Collection[tuple[str, str]]
+) -> Iterator[LabDifference]:
+    """Yield a difference for each file that only stands for an encrypted one, or is a script that cannot run."""
+    tasks = {(event.host, event.path): event.task for event in run.of_kind("wrote", "edited")}
+    for name, path in sorted(tasks.keys() & read):
+        host, task = hosts.by_inventory_name[name], tasks[name, path]
+        text = host.text(path)
+        if VAULT in text or (kind_by_name(path) and re.fullmatch(SECRET, text.strip())):
+            yield difference_at(
+                task, f"{path} holds the content of an encrypted file", "the lab lacks that content"
+            )
+        elif text.startswith("#!") and not _may_be_executable(run, name, path):
+            callers = "\n".join(host.text(other) for own, other in read if own == name and other != path)
+            if _is_run_directly(path, code_of(callers)):
+                lab = "the lab can run it; give this task a mode such as 0755"
+                yield difference_at(task, f"no task makes {path} executable", lab)
+
+
+def _may_be_executable(run: PlaybookRun, name: str, path: str) -> bool:
+    commands = [
+        event.text for event in run.of_kind("command") if event.host == name and "chmod" in event.text
+    ]
+    is_named = any(part in command for command in commands for part in posixpath.split(path))
+    return is_named or (name, path) in run.executables
+
+
+def _is_run_directly(path: str, callers: str) -> bool:
+    """Return whether cron, or some code, runs a script without naming its interpreter."""
+    interpreters = re.findall(rf"(?<![\w./-])({_INTERPRETER})?{re.escape(path)}(?![\w./-])", callers)
+    return path.startswith("/etc/cron.") or "" in interpreters
+
+
+def _removed_programs(run: PlaybookRun) -> Iterator[LabDifference]:
+    """Yield a difference for each task that removes the package of a program after its last start."""
+    removals: dict[tuple[str, str], PlaybookEvent] = {}
+    started = set()
+    for event in run.events:
+        for unit, state in unit_changes(event):
+            if state in ("started", "restarted", "enabled") and program_of(unit):
+                started.add((event.host, program_of(unit)))
+                removals.pop((event.host, program_of(unit)), None)
+        for package, is_installed in package_changes(event):
+            if not is_installed and (event.host, program_of(package)) in started:
+                removals[event.host, program_of(package)] = replace(event, path=package)
+    for event in removals.values():
+        yield difference_at(
+            event.task, f"this task removes the package {event.path}", "the lab keeps the program"
+        )

@@ -1,0 +1,67 @@
+"""Gives a host the watchdog device that its playbook creates."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Sequence
+from typing import Final
+
+from outlast._internal.deployment.commands import code_of
+from outlast._internal.deployment.hosts import Stack, StackHost
+from outlast._internal.deployment.model.patroni import local_config
+from outlast._internal.deployment.model.patroni_local import DEFAULT_WATCHDOG
+from outlast._internal.deployment.services import running, with_units
+from outlast._internal.places.ansible.guest.journal import PlaybookEvent
+
+_LOADS: Final = re.compile(r"\bmodprobe +(?!-r\b|--remove\b)(-\S+ +)*softdog\b")
+_UNLOADS: Final = re.compile(r"\b(modprobe +(-r|--remove)|rmmod) +softdog\b")
+_LOADS_AT_BOOT: Final = ("/etc/modules", "/etc/modules-load.d/*.conf")
+_GRANTS: Final = re.compile(
+    r"\b(chown|chmod|chgrp|setfacl)\b.*/dev/watchdog|watchdog.*\b(OWNER|GROUP|MODE)\b"
+)
+
+
+def supply_watchdog(stack: Stack, host: StackHost, events: Sequence[PlaybookEvent]) -> None:
+    """Add the device if a host's tasks or units load softdog. Raises ConfigError for a file that cannot be read."""
+    patronis = [own for own in running(with_units(stack), "patroni") if own.host.name == host.name]
+    units = "\n".join(code_of(host.text(path)) for path in host.matching("*/systemd/system/*"))
+    if not patronis or not (_is_loaded(events) or _LOADS.search(units)):
+        return
+    host.supply(DEFAULT_WATCHDOG, "")
+    if local_config(patronis[0]).watchdog_mode == "off":
+        return
+    if patronis[0].unit.get("User", "root") != "root" and not _is_granted(host, events):
+        yours = f"a task loads softdog, but none lets Patroni's user write to {DEFAULT_WATCHDOG}"
+        stack.differ(stack.origin, yours, "the lab lets every user write to it")
+    lists = "\n".join(code_of(host.text(path)) for paths in _LOADS_AT_BOOT for path in host.matching(paths))
+    is_persistent = any(_module_arguments(event).get("persistent") == "present" for event in events)
+    if not (is_persistent or "softdog" in lists.split() or _LOADS.search(units)):
+        yours = "a task loads softdog, but nothing loads it after a reboot"
+        stack.differ(stack.origin, yours, "the lab keeps the device", decisive=False)
+
+
+def _module_arguments(event: PlaybookEvent) -> dict[str, object]:
+    """Return the arguments of a task ``modprobe`` for softdog, or nothing for any other event."""
+    is_own = event.kind == "module" and event.names[0] == "modprobe" and event.path == "softdog"
+    return dict(json.loads(event.text)) if is_own else {}
+
+
+def _is_loaded(events: Sequence[PlaybookEvent]) -> bool:
+    is_loaded = False
+    for event in events:
+        if arguments := _module_arguments(event):
+            is_loaded = arguments.get("state") != "absent"
+        elif event.kind == "command" and _LOADS.search(event.text):
+            is_loaded = True
+        elif event.kind == "command" and _UNLOADS.search(event.text):
+            is_loaded = False
+    return is_loaded
+
+
+def _is_granted(host: StackHost, events: Sequence[PlaybookEvent]) -> bool:
+    for event in events:
+        is_by_module = event.kind in ("permitted", "module") and event.path.startswith(DEFAULT_WATCHDOG)
+        if is_by_module or (event.kind == "command" and _GRANTS.search(event.text)):
+            return True
+    return any(_GRANTS.search(code_of(file.text)) for file in host.files.values())
