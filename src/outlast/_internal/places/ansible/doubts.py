@@ -121,6 +121,7 @@ class Doubts:
     def _add(self, doubt: PlaybookEvent, path: str) -> None:
         """Attach a doubt to a path or a pattern, and to each of the host's files that it covers."""
         written = self._run.files.get(doubt.host, {})
+        path = re.sub(r"^/(?=(lib|s?bin)(/|$))", "/usr/", path)
         covered = {*matching_paths(written, path), *fnmatch.filter(written, posixpath.join(path, "*"))}
         for own in sorted(covered if "*" in path else {path, *covered}):
             self._by_file.setdefault((doubt.host, own), []).append(replace(doubt, path=path))
