@@ -221,20 +221,36 @@ async def test_a_sequential_step_waits_for_a_healthy_cluster_and_writes_even_bey
     assert nemesis.records[1].effective and nemesis.records[1].started_ns > end
 
 
-@pytest.mark.parametrize(("system", "injected"), [("patroni", 3), ("attached", 1)])
-async def test_only_a_lab_gets_further_steps_while_it_is_unhealthy(system, injected, monkeypatch) -> None:
-    toy, cluster = Toy(), ToyCluster()
+async def steps_injected(toy: Toy, system: str, *, heal: str | float = 0.01, down_s: float = 1e6) -> int:
+    """Run three sequential steps on a cluster that is unhealthy for ``down_s``, and may take 5 s to recover."""
+    cluster, start = ToyCluster(), now_ns()
 
     async def view():
-        return SimpleNamespace(missing="n1 has not started pgbouncer.service since it booted")
+        is_down = now_ns() < start + down_s * NS_PER_S
+        return SimpleNamespace(missing="n1 is unreachable" if is_down else "")
 
-    monkeypatch.setattr("outlast._internal.drill.run.nemesis._EXTERNAL_RECOVERY_S", 0.2)
     cluster.view, cluster.spec = view, SimpleNamespace(sync="off", system=system)
-    plan = (PlannedInjection(0.05, "toy", "n1", {}, 0.01, sequential=True),) * 3
+    plan = (PlannedInjection(0.05, "toy", "n1", {}, heal, sequential=True),) * 3
     nemesis = Nemesis(cluster, plan, 1, print, lambda _name: toy)
-    nemesis.begin(start := now_ns())
+    nemesis.recovery_s = 5
+    nemesis.begin(start)
     await nemesis.run(start + NS_PER_S)
-    assert len(nemesis.records) == injected
+    return len(nemesis.records)
+
+
+@pytest.mark.parametrize("system", ["patroni", "attached"])
+async def test_the_remaining_steps_are_left_out_if_the_cluster_does_not_recover(system) -> None:
+    assert await steps_injected(Toy(), system) == 1
+    assert await steps_injected(Toy(), system, down_s=3) == 3
+
+
+@pytest.mark.parametrize("system", ["patroni", "attached"])
+async def test_a_failed_step_leaves_out_the_remaining_ones_even_on_a_healthy_cluster(system) -> None:
+    assert await steps_injected(Toy(fails="act"), system, down_s=0) == 1
+
+
+async def test_a_lab_goes_on_while_the_drill_keeps_a_fault_active() -> None:
+    assert await steps_injected(Toy(), "patroni", heal="end") == 3
 
 
 async def run_held(heal: str | float, down_s: float) -> tuple[Nemesis, list[int]]:
@@ -272,10 +288,10 @@ async def test_a_sequential_fault_is_healed_before_the_next_however_slow_its_inj
             if not self.healed:
                 await until_async(for_s(0.8 * factor()), "the first injection")
 
-    async def healthy(_cluster: Any) -> None:
+    async def healthy(_nemesis: Any) -> None:
         """A toy has no health to wait for."""
 
-    monkeypatch.setattr("outlast._internal.drill.run.nemesis._wait_until_healthy", healthy)
+    monkeypatch.setattr(Nemesis, "_lasting_trouble", healthy)
     toy, start = SlowToStop(), now_ns()
     plan = tuple(PlannedInjection(at_s, "toy", "n1", {}, 0.05, sequential=True) for at_s in (0.05, 0.1))
     nemesis = Nemesis(cast(Cluster, ToyCluster()), plan, 1, print, lambda _name: toy)

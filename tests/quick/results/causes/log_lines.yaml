@@ -145,6 +145,8 @@ recorded:
     - "psql pid 4324: DETAIL:  not executing failover because failover_on_backend_error is off"
     - "psql pid 4324: FATAL:  failed to create a backend 0 connection"
   postgresql:
+    - '[4390] FATAL:  recovery aborted because of insufficient parameter settings'
+    - '[4390] DETAIL:  max_connections = 120 is a lower setting than on the primary server, where its value was 200.'
     - "psycopg2.OperationalError: connection to server at \"10.40.0.12\", port 5432 failed: FATAL:  pg_hba.conf rejects connection for host \"10.40.0.11\", user \"postgres\", database \"postgres\", no encryption"
     - "[11] LOG:  entering standby mode"
     - "[11] LOG:  received promote request"

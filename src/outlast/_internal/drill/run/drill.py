@@ -148,6 +148,7 @@ class _DrillDriver(RunDriver):
         if isinstance(self._nemesis, Nemesis):
             subject.load.first_fault_s = min((step.at_s for step in subject.prepared.plan), default=None)
             self._nemesis.hold = self._clients_recovered
+            self._nemesis.recovery_s = drill.recovery_s
         start_ns = await subject.load.start(drill.workloads(), drill.level, subject.prepared.route)
         self._end_ns = start_ns + int(drill.duration_s * NS_PER_S)
         self._nemesis.begin(start_ns)

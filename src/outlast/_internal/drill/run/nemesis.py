@@ -75,6 +75,8 @@ class Nemesis(Injections):
         self._fault = injector
         self._keep = keep
         self._observed = observed
+        self.recovery_s = 0.0
+        """How long a ``sequential`` step waits for a healthy cluster, if that is longer than a failover takes."""
         self._tasks: list[asyncio.Task[None]] = []
         self._overdue: set[int] = set()  # indexes of steps that are due but not yet injected
         self._extensions: list[asyncio.Task[object]] = []  # waits that may continue past the planned end
@@ -86,7 +88,8 @@ class Nemesis(Injections):
         """
         self._to_hold: list[OpenInjection] = []
         self._held_ns = 0  # how long the latest healing was delayed to let the clients recover
-        self._is_halted = False  # set if an attached cluster fails to recover, to skip the remaining steps
+        self._is_halted = False  # whether the remaining sequential steps are left out
+        self._failed_step = ""
 
     async def run(
         self,
@@ -175,7 +178,8 @@ class Nemesis(Injections):
                 deadline=min(end_ns, planned + self._patience_ns()),
             )
         except OutlastError:
-            return  # the failure is recorded, which makes the run invalid
+            self._failed_step = f"{step.fault} on {step.on} failed"
+            return  # the failure is recorded, so the run cannot pass
         finally:
             self._overdue.discard(place)
         if step.fast_forward:
@@ -227,16 +231,16 @@ class Nemesis(Injections):
     ) -> int:
         """Wait until a step marked ``sequential`` may start, and return its delay relative to the plan.
 
-        Such a step waits for the earlier steps to finish and for the cluster to recover.
+        Such a step waits for the earlier steps to finish and for the cluster to recover. If one of them failed, or
+        the cluster does not recover, it is left out with all later steps.
         """
         aimed_ns = self.start_ns + int(step.at_s * NS_PER_S) - AIM_NS
         await asyncio.sleep(seconds_until(aimed_ns))
         if place:
             await asyncio.wait(self._tasks[:place])
-            if not self._is_halted and (trouble := await _wait_until_healthy(self._cluster)):
-                self._is_halted = is_external(self._cluster.spec)
-                if self._is_halted:
-                    self._say(f"leaving out the remaining steps: {trouble}")
+            if not self._is_halted and (reason := self._failed_step or await self._lasting_trouble()):
+                self._is_halted = True
+                self._say(f"leaving out the remaining steps: {reason}")
             if self._is_halted:
                 return now_ns() - aimed_ns
             if resumed:
@@ -246,6 +250,21 @@ class Nemesis(Injections):
                 self._cluster, step, step_rng(self._seed, place), self._say, is_first=not place
             )
         return now_ns() - aimed_ns
+
+    async def _lasting_trouble(self) -> str:
+        """Wait for the cluster to recover from the earlier steps. Return why no further step may run, or ""."""
+        cluster = self._cluster
+        failover_s = cluster.model.outage_s
+        if is_external(cluster.spec):
+            return await _wait_until_healthy(cluster, max(failover_s, self.recovery_s, _EXTERNAL_RECOVERY_S))
+        if not await _wait_until_healthy(cluster, failover_s):
+            return ""
+        if any(record.healed_ns is None for record in self.records):
+            return ""  # the drill keeps a fault active on purpose
+        # A lab that only lacks a synchronous standby goes on, to show what the next fault then costs.
+        if not (await cluster.view()).missing:
+            return ""
+        return await _wait_until_healthy(cluster, max(0.0, self.recovery_s - failover_s))
 
     def _hand_over(self, opened: OpenInjection) -> None:
         if self._keep is not None:
@@ -285,11 +304,10 @@ class _RecordsSyncLate(Protocol):
     sync_record_delay_s: float
 
 
-async def _wait_until_healthy(cluster: Cluster) -> str:
+async def _wait_until_healthy(cluster: Cluster, timeout_s: float) -> str:
     """Wait until the cluster is healthy and, with synchronous replication, has a synchronous standby.
 
-    Returns "" on success, or a description of the remaining problem on timeout. The timeout is the time that
-    a failover may take, and at least ``_EXTERNAL_RECOVERY_S`` for an attached cluster.
+    Returns "" on success, or a description of the remaining problem on timeout.
     """
 
     async def unhealthy() -> str:
@@ -302,7 +320,6 @@ async def _wait_until_healthy(cluster: Cluster) -> str:
             return view.missing
         return "" if is_protected else "no standby is synchronous"
 
-    timeout_s = max(cluster.model.outage_s, _EXTERNAL_RECOVERY_S if is_external(cluster.spec) else 0)
     try:
         await wait_for(unhealthy, unscaled(timeout_s), "a healthy cluster")
     except ClusterError as error:

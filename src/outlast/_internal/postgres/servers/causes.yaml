@@ -48,6 +48,23 @@ rules:
     remedy: *free-space
     permanent: true
 
+  - id: limit-below-primary
+    explains: [node-behind]
+    cause: '{node} cannot run as a standby, because its {setting} is lower than the primary''s ({error}).'
+    when:
+      - log: postgresql
+        node: subject
+        at: until-end
+        match: 'FATAL: +(?P<error>recovery aborted because of insufficient parameter settings)'
+      - log: postgresql
+        node: subject
+        at: until-end
+        match: 'DETAIL: +(?P<setting>\w+) = \d+ is a lower setting than on the primary'
+    remedy:
+      - text: Restore the value on this standby. Lower such a limit on the primary first, and raise it on the standbys first.
+        risk: Each change needs a restart, and that of the primary interrupts the clients.
+    permanent: true
+
   - id: disk-read-only
     explains: [outage, no-failover, failover]
     cause: The disk of {node} rejected writes ({error}); {outcome}.

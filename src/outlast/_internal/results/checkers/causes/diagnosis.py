@@ -57,8 +57,9 @@ from outlast._internal.results.checkers.causes.symptoms import Symptom, symptoms
 from outlast._internal.results.checkers.definition import Slowed, definition_of
 from outlast._internal.results.checkers.durability.writes import seconds_in
 from outlast._internal.results.history.coverage import DUTIES
+from outlast._internal.results.history.diagnosis import QuotedLogLine, Severity
 from outlast._internal.results.history.features import STILL_WORKS
-from outlast._internal.results.history.history import Ending, History, LogExcerpt
+from outlast._internal.results.history.history import Ending, FaultRecord, History, LogExcerpt
 from outlast._internal.results.history.log_summary import LogSummary
 from outlast._internal.results.history.op import NEVER
 from outlast._internal.results.history.programs import PROGRAM_CAUSES
@@ -129,8 +130,11 @@ class Diagnostician:
             return _OVERLOAD
         if finding.name == "fault_effects" and finding.verdict is not Verdict.FAIL:
             return _FAULT_NOT_PROVED
-        if finding.name == "fault_effects" and any(fault.ending == Ending.FAILED for fault in history.faults):
-            return Cause("command-failed", "A command in the drill's timeline failed.")
+        failed_commands = [fault for fault in history.faults if fault.ending == Ending.FAILED]
+        if finding.name == "fault_effects" and failed_commands:
+            lines = self._errors_during(failed_commands[0], history)
+            logged = f" Meanwhile, {lines[0].host} logged: {lines[0].text}" if lines else ""
+            return Cause("command-failed", f"A command in the drill's timeline failed.{logged}", lines)
         if history.final is None and (finding.verdict, finding.obstacle) == (
             Verdict.UNKNOWN,
             "no-final-read",
@@ -169,17 +173,26 @@ class Diagnostician:
         """Return the best of the warnings and errors that were new in the symptoms' period, or shortly before it."""
         if not symptoms:
             return ()
+        from_s = seconds_in(history, min(symptom.start_ns for symptom in symptoms) - TRAIL_NS)
+        until_s = seconds_in(history, max(symptom.end_ns for symptom in symptoms))
+        lines = select_period(self._complaints(history), from_s, until_s, cause.host, cause.program)
+        lines = drop_bystanders(lines, cause.host, cause.program, cause.problem)
+        return _quoted(rank_lines(lines, cause.host, cause.program))
+
+    def _errors_during(self, command: FaultRecord, history: History) -> tuple[QuotedLine, ...]:
+        """Return the first errors that a failed command's hosts logged while it ran. systemctl prints none of them."""
+        from_s = seconds_in(history, command.started_ns)
+        until_s = seconds_in(history, (command.healed_ns or command.at_ns) + NS_PER_S)
+        lines = select_period(self._complaints(history), from_s, until_s, "", "")
+        errors = [line for line in lines if line.host in command.targets and line.severity >= Severity.ERROR]
+        return _quoted(sorted(errors, key=lambda line: line.at_s))
+
+    def _complaints(self, history: History) -> list[QuotedLogLine]:
         said = [line for line in history.said if line.log != HOP_LOG]
         logs = self.logs or summarise_logs(
             said, (), history.start_ns, history.start_ns, roles=history.observations
         )
-        from_s = seconds_in(history, min(symptom.start_ns for symptom in symptoms) - TRAIL_NS)
-        until_s = seconds_in(history, max(symptom.end_ns for symptom in symptoms))
-        complaints = [line for line in logs.lines if line.severity]
-        lines = select_period(complaints, from_s, until_s, cause.host, cause.program)
-        lines = drop_bystanders(lines, cause.host, cause.program, cause.problem)
-        best = rank_lines(lines, cause.host, cause.program)[:LINES_SHOWN]
-        return tuple(QuotedLine(line.at_s, line.host, line.program, line.text, line.times) for line in best)
+        return [line for line in logs.lines if line.severity]
 
     def _searches(self, symptoms: Sequence[Symptom], finding: Finding, history: History) -> list[LogSearch]:
         logged = [*history.said, *_fault_lines(history)]
@@ -221,6 +234,11 @@ class Diagnostician:
             and not is_refuted(rule, search)
             and not mistakes_primary_for_standby(rule, search, history)
         )
+
+
+def _quoted(lines: Sequence[QuotedLogLine]) -> tuple[QuotedLine, ...]:
+    best = lines[:LINES_SHOWN]
+    return tuple(QuotedLine(line.at_s, line.host, line.program, line.text, line.times) for line in best)
 
 
 def _locate(cause: Cause, search: LogSearch) -> Cause:
