@@ -22,6 +22,7 @@ from outlast._internal.lab.clusters.restart import restart_member
 from outlast._internal.lab.clusters.service_registry import process_names, refresh_services
 from outlast._internal.lab.clusters.zone_links import apply_links
 from outlast._internal.lab.hosts.ports import bind_port
+from outlast._internal.lab.interfaces import maintenance
 from outlast._internal.lab.interfaces.base import (
     Cluster,
     Maintainable,
@@ -32,7 +33,7 @@ from outlast._internal.lab.interfaces.base import (
     Resizable,
     Restartable,
 )
-from outlast._internal.lab.interfaces.wait import wait_until_ready
+from outlast._internal.lab.interfaces.wait import wait_for, wait_until_ready
 
 WHOLE_TIMEOUT_S: Final = 120.0
 ANOTHER_PORT: Final = "choose another port with --port, or omit --port to use any free port"
@@ -67,6 +68,36 @@ def known_member(cluster: Cluster, name: str) -> None:
         raise ConfigError(f"unknown node {name}", hint=f"nodes: {', '.join(names)}")
     if not process_names(cluster, name):
         raise ConfigError(f"{name} has no process to stop")
+
+
+def stopped_members(cluster: Cluster) -> list[str]:
+    """Return the members that the user has stopped."""
+    return [name for name, host in cluster.lab.hosts.items() if maintenance.is_stopped(host)]
+
+
+async def wait_for_running_members(cluster: Cluster, timeout_s: float) -> None:
+    """Wait until the cluster is healthy, apart from the members that the user has stopped. Raises ClusterError."""
+    stopped = stopped_members(cluster)
+    if not stopped:
+        await wait_until_ready(cluster, timeout_s)
+        return
+
+    async def unmet() -> str:
+        view = await cluster.view()
+        if view.primary is None:
+            return view.missing
+        expected = [
+            node for node in view.nodes if node.name not in stopped and node.state != maintenance.STATE
+        ]
+        return ", ".join(f"{node.name} is {node.state}" for node in expected if not node.healthy)
+
+    await wait_for(unmet, timeout_s, "the running nodes to become healthy")
+
+
+def _refuse_stopped(cluster: Cluster, name: str) -> None:
+    """Raise ClusterError if the user has stopped a member, which the caller's action would start."""
+    if name in stopped_members(cluster):
+        raise ClusterError(f"{name} is stopped", hint=f"run `outlast start {name}` first")
 
 
 def next_name(spec: ClusterSpec, neighbours: Sequence[ClusterSpec] = ()) -> str:
@@ -215,6 +246,7 @@ async def reseed(cluster: Cluster, node: str, progress: Progress) -> None:
     if not isinstance(cluster, Reseedable):
         raise UnavailableError(f"{cluster.spec.system} does not support reseeding a node")
     known(cluster, node)
+    _refuse_stopped(cluster, node)
     with one_operator(cluster):
         progress(f"reseeding {node} from the primary")
         await cluster.reseed(node)
@@ -261,11 +293,14 @@ async def restart_all(
     Raises:
         ConfigError: A member is unknown or has no process to restart.
         UnavailableError: The system cannot restart a server on request.
+        ClusterError: The user has stopped a member.
     """
     nodes = [node.name for node in cluster.spec.nodes]
     others = [name for name in members if name not in nodes]
     for name in others:
         known_member(cluster, name)
+    for name in members:
+        _refuse_stopped(cluster, name)
     if len(others) < len(members) and not isinstance(cluster, Restartable):
         raise UnavailableError(f"{cluster.spec.system} does not support restarting a server on request")
     primary = (await cluster.view()).primary
@@ -276,5 +311,5 @@ async def restart_all(
             await restart_member(cluster, name)
         elif isinstance(cluster, Restartable):
             await cluster.restart(name)
-        await wait_until_ready(cluster, ready_s)
+        await wait_for_running_members(cluster, ready_s)
     return order

@@ -16,6 +16,7 @@ from outlast._internal.base.config.cluster import ClusterSpec, ServiceSpec
 from outlast._internal.base.config.traits import traits_of
 from outlast._internal.base.errors import OutlastError, UnavailableError
 from outlast._internal.lab.hosts.base import Lab
+from outlast._internal.lab.interfaces import maintenance
 from outlast._internal.lab.interfaces.base import (
     Cluster,
     ClusterView,
@@ -140,7 +141,13 @@ async def refresh_services(cluster: Cluster) -> None:
 
 
 async def start_member(cluster: Cluster, name: str) -> None:
-    """Start those of a member's programs that are not running. Its host must be powered on."""
+    """Start those of a member's programs that are not running, unless the user has stopped it.
+
+    Its host must be powered on.
+    """
+    host = cluster.lab.hosts.get(name)
+    if host is not None and maintenance.is_stopped(host):
+        return
     entry = service_of(cluster, name)
     if entry is None:
         await cluster.start_node(name)

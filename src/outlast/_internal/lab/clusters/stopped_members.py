@@ -28,8 +28,8 @@ async def start_stopped(cluster: Cluster, member: str) -> None:
 
 
 async def _stopped(cluster: Cluster, member: str) -> list[str]:
-    """Return a member's stopped processes that its cluster manager would not restart, or [] during maintenance."""
-    if maintenance.is_out(cluster.lab.hosts[member]):
+    """Return a member's stopped processes that its cluster manager would not restart, or [] if it must stay down."""
+    if maintenance.must_stay_down(cluster.lab.hosts[member]):
         return []
     names = process_names(cluster, member)
     is_managed = service_of(cluster, member) is None and not isinstance(cluster, OperatedByHand)

@@ -263,6 +263,10 @@ class ServerGroup(FeaturedServers):
         """Return the nodes that are in maintenance mode."""
         return frozenset(name for name, host in self.lab.hosts.items() if maintenance.is_out(host))
 
+    def must_stay_down(self, node: str) -> bool:
+        """Return whether a node is in maintenance, or the user has stopped it. Nothing may start such a node."""
+        return maintenance.must_stay_down(self.lab.hosts[node])
+
     def missing(self, nodes: Sequence[NodeView], primary: str | None) -> str:
         """Return why the cluster is not healthy, or ""."""
         if trouble := leadership_trouble(nodes, primary):

@@ -164,8 +164,8 @@ class PatroniServers(OperableServers):
         )
 
     async def start_node(self, node: str) -> None:
-        """Start a node's Patroni or etcd, unless it is already running or the node is in maintenance."""
-        if maintenance.is_out(self.lab.hosts[node]):
+        """Start a node's Patroni or etcd, unless it is already running or the node must stay down."""
+        if maintenance.must_stay_down(self.lab.hosts[node]):
             return
         for member in self.spec.dcs:
             if member.name == node:

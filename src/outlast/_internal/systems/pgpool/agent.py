@@ -98,7 +98,7 @@ class Agent:
         """Restart a primary that was stopped when its lease (its permission to run) expired, after a renewal."""
         async with self._lock:
             server, lost, self._lost_lease = self._config().server, self._lost_lease, False
-            if lost and not await server.pids():
+            if lost and not maintenance.must_stay_down(server.host) and not await server.pids():
                 print(timestamp(), "the lease was renewed; starting the server", flush=True)
                 self._record("restarted the primary because its lease was renewed")
                 try:
@@ -121,10 +121,10 @@ class Agent:
                     await config.server.reload()
                     await config.server.promote(PROMOTE_TIMEOUT_S)
                 case "follow":
+                    _refuse_if_kept_down(config)
                     await follow(config, str(order["primary"]))
                 case "reseed":
-                    if maintenance.is_out(config.server.host):
-                        raise ClusterError(f"{config.name} is in maintenance")
+                    _refuse_if_kept_down(config)
                     await standby_server.reseed(
                         config, str(order["primary"]), lambda line: print(line, flush=True)
                     )
@@ -138,6 +138,13 @@ class Agent:
                 case _:
                     raise ValueError(f"unknown command {what!r}")
         return {"done": what}
+
+
+def _refuse_if_kept_down(config: ServerConfig) -> None:
+    if maintenance.is_out(config.server.host):
+        raise ClusterError(f"{config.name} is in maintenance")
+    if maintenance.is_stopped(config.server.host):
+        raise ClusterError(f"{config.name} was stopped with outlast stop, so it stays stopped")
 
 
 async def state(server: PostgresServer) -> Mapping[str, object]:

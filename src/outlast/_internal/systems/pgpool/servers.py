@@ -174,7 +174,7 @@ class BalancedServers(ReplicationCluster):
         if node in self.balancers.names:
             await self._start_balancer(self.lab.hosts[node])
             return
-        if maintenance.is_out(self.lab.hosts[node]):
+        if maintenance.must_stay_down(self.lab.hosts[node]):
             return
         await self.start_agent(node)
         if "failover_command" in PGPOOL.of(self.spec):

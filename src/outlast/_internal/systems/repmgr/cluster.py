@@ -147,7 +147,7 @@ class RepmgrCluster(pg.OperableServers):
     # starting and stopping
 
     async def start_node(self, node: str) -> None:
-        """Start a member's server and repmgrd, unless the member is in maintenance.
+        """Start a member's server and repmgrd, unless the member is in maintenance or the user has stopped it.
 
         A former primary rejoins as a standby. If it cannot rejoin yet, it stays stopped. However, it starts as a
         primary if ``rejoin_delay`` is set or the operator action ``rejoin`` is disabled. That imitates a machine
@@ -165,7 +165,7 @@ class RepmgrCluster(pg.OperableServers):
                 steps.append("cloned it because the rejoin failed")
 
     async def _start(self, node: str, *, rejoin: bool) -> None:
-        if node in await self.in_maintenance():
+        if self.must_stay_down(node):
             return
         member = self.member(node)
         async with member.locked():
@@ -232,7 +232,8 @@ class RepmgrCluster(pg.OperableServers):
             for node in view.nodes:
                 deposed = node.role is sdk.Role.PRIMARY and node.name != view.primary
                 fenced = node.name in self.lab.hosts and self.member(node.name).fence_mark.exists()
-                if not (deposed or fenced) or not self._may_rejoin(node.name):
+                is_due = (deposed or fenced) and not self.must_stay_down(node.name)
+                if not is_due or not self._may_rejoin(node.name):
                     noticed_s.pop(node.name, None)
                     continue
                 since_s = noticed_s.setdefault(node.name, time.monotonic())

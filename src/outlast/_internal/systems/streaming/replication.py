@@ -129,7 +129,7 @@ class ReplicationCluster(OperableServers):
         unchanged, even if that makes it a second primary.
         """
         primary, server = self.leadership.read().primary, self.server_config(node).server
-        if node == primary or maintenance.is_out(server.host):
+        if node == primary or maintenance.must_stay_down(server.host):
             await self.resume(node)
             return
         runs = bool(await server.pids())
@@ -162,7 +162,7 @@ class ReplicationCluster(OperableServers):
     async def resume(self, node: str, say: standby_server.Say | None = None) -> None:
         """Start a node as the primary if it is the recorded primary, and otherwise as a standby.
 
-        A node in maintenance mode is not started.
+        A node that is in maintenance mode, or that the user has stopped, is not started.
 
         The caller must hold the leadership lock.
 
@@ -170,7 +170,7 @@ class ReplicationCluster(OperableServers):
             say: Called with a description of each step taken to make the node follow the primary. By default, the
                 descriptions go to operator.log.
         """
-        if maintenance.is_out(self.lab.hosts[node]):
+        if maintenance.must_stay_down(self.lab.hosts[node]):
             return
         record = self.leadership.read()
         config = self.server_config(node)

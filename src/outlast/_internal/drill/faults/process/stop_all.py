@@ -25,6 +25,8 @@ from outlast._internal.drill.faults.host.host_state import bring_back, end_in_or
 from outlast._internal.drill.faults.process.base import OnProcesses
 from outlast._internal.drill.faults.process.process_signal import SERVER, has_manager, process_name
 from outlast._internal.lab.clusters.service_registry import process_ids, process_names
+from outlast._internal.lab.hosts.base import Host
+from outlast._internal.lab.interfaces import maintenance
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.lab.interfaces.wait import wait_for
@@ -32,7 +34,10 @@ from outlast._internal.results.history.history import Ending
 
 
 class StopAll(OnProcesses):
-    """Shuts down each target's cluster manager and server with SIGTERM. Healing starts them all again."""
+    """Shuts down each target's cluster manager and server with SIGTERM. Healing starts them all again.
+
+    ``outlast stop`` adds the parameter ``by_user``, which keeps everything but that healing from starting the targets.
+    """
 
     name = "stop_all_start_all"
     about = "shut down all cluster managers and servers cleanly, then start them together"
@@ -73,6 +78,8 @@ class StopAll(OnProcesses):
 
     async def act(self, cluster: Cluster, injection: Injection) -> None:
         """Stop all the nodes together, then the DCS. Raises ClusterError if they do not exit in time."""
+        for host in _stopped_by_user(cluster, injection):
+            await maintenance.mark_stopped(host)
         for group in reversed(by_need(cluster, injection)):
             for name in group:
                 await cluster.lab.hosts[name].signal(signal.SIGTERM, pids=await _manager_pids(cluster, name))
@@ -121,8 +128,16 @@ class StopAll(OnProcesses):
             pids = {name: pids_of(injection, "pids", name) for name in group}
             told = {name: set(pids[name]).intersection(await _manager_pids(cluster, name)) for name in group}
             await end_in_order(cluster, told, pids, number(injection.params, "stop_s"))
+        for host in _stopped_by_user(cluster, injection):
+            maintenance.unmark_stopped(host)
         for group in by_need(cluster, injection):
             await bring_back(cluster, group)
+
+
+def _stopped_by_user(cluster: Cluster, injection: Injection) -> list[Host]:
+    if not injection.params.get("by_user"):
+        return []
+    return [cluster.lab.hosts[name] for name in injection.targets]
 
 
 def by_need(cluster: Cluster, injection: Injection) -> tuple[list[str], list[str]]:

@@ -16,7 +16,6 @@ from outlast._internal.frontends.cli.output import asynchronous, print_json, say
 from outlast._internal.lab.clusters import lookup
 from outlast._internal.lab.clusters import operation as operate
 from outlast._internal.lab.interfaces.base import Cluster, Maintainable, Switchable
-from outlast._internal.lab.interfaces.wait import wait_until_ready
 
 if TYPE_CHECKING:
     from outlast._internal.base.documents import JSON
@@ -94,14 +93,13 @@ async def _move(cluster: Cluster, what: str, move: Callable[[], Awaitable[str]],
         primary = await move()
         moved_s = round(seconds_between(start, now_ns()), 3)
         progress(f"{primary} is the new primary; waiting for the other nodes")
-        await wait_until_ready(cluster, WHOLE_TIMEOUT_S)
+        await operate.wait_for_running_members(cluster, WHOLE_TIMEOUT_S)
     whole_s = round(seconds_between(start, now_ns()), 3)
     if as_json:
         print_json({"lab": cluster.lab.name, "primary": primary, "moved_s": moved_s, "whole_s": whole_s})
     else:
-        say(
-            f"{primary} became the primary after {moved_s:.1f} s; the cluster was healthy after {whole_s:.1f} s"
-        )
+        healthy = "the running nodes were" if operate.stopped_members(cluster) else "the cluster was"
+        say(f"{primary} became the primary after {moved_s:.1f} s; {healthy} healthy after {whole_s:.1f} s")
 
 
 COMMANDS: Final = (switchover, failover, restart)

@@ -63,6 +63,8 @@ async def stop(nodes: tuple[str, ...], lab: str | None, as_json: bool) -> None:
             params = with_defaults(kind, {"dcs": False})
             if isinstance(cluster, HasSealedHosts):
                 params |= {"whole_host": True, "stop_s": SHUTDOWN_S}
+            else:
+                params |= {"by_user": True}
             await Injections(cluster, probes=False).inject(kind, (node,), params, random.Random(0))
     _print_done(cluster, "stopped", nodes, start_ns, as_json)
 
