@@ -26,12 +26,14 @@ class ExcludedFailure:
             ``pass``. It is False, for example, for a failure that needs a lab.
         is_optional: Whether a fix can count as verified without running this failure. This is allowed for a failure
             that would affect more than the assessed cluster.
+        hint: What to do about the reason, for a user who has asked for this failure, or None.
     """
 
     failure: FailureMode
     reason: str
     shortens_list: bool
     is_optional: bool = False
+    hint: str | None = None
 
 
 @dataclass(frozen=True, slots=True)

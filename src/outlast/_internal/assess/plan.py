@@ -137,6 +137,7 @@ def plan_of(request: AssessmentRequest) -> RunnablePlan:
     selection = _without_excluded(request.selection, excluded)
     if excluded and not failures:
         lines = [f"{left.failure.drill.name}: {left.reason}" for left in excluded if left.shortens_list]
+        lines += dict.fromkeys(left.hint for left in excluded if left.hint)
         raise UnavailableError(f"no failure can be tested {place.title}", hint="\n".join(lines) or None)
     if not failures:
         raise UnavailableError(
@@ -144,7 +145,9 @@ def plan_of(request: AssessmentRequest) -> RunnablePlan:
         )
     excluded_steps = [left for left in excluded if left.failure.duties]
     if TOUR in selection.only and excluded_steps and not any(failure.duties for failure in failures):
-        raise ConfigError(f"{TOUR} cannot be tested: {excluded_steps[0].reason}", key="--only")
+        raise ConfigError(
+            f"{TOUR} cannot be tested: {excluded_steps[0].reason}", key="--only", hint=excluded_steps[0].hint
+        )
     feature_duties = list_feature_duties(spec, failures)
     selection.check_names(failures, feature_duties)
     experiments, not_selected, refused = [], [], []
@@ -193,7 +196,9 @@ def _without_excluded(selection: FailureSelection, excluded: Sequence[ExcludedFa
     for left in excluded:
         for option, names in selection.names_by_option.items():
             if left.failure.drill.name in names:
-                raise ConfigError(f"{left.failure.drill.name} cannot be tested: {left.reason}", key=option)
+                raise ConfigError(
+                    f"{left.failure.drill.name} cannot be tested: {left.reason}", key=option, hint=left.hint
+                )
     skipped = [left.failure.drill.name for left in excluded if left.shortens_list and not left.is_optional]
     optional = tuple(left.failure.drill.name for left in excluded if left.is_optional)
     return replace(selection, skipped=(*selection.skipped, *skipped), not_allowed=optional)

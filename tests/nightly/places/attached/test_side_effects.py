@@ -132,7 +132,7 @@ def test_a_publication_of_named_tables_is_reached_only_by_logical_messages(serve
     assert run_workload(servers).code == 0
     assert "wal_bytes" in run_workload(servers, wal_bytes=100).err
     assert_order_arrives(servers, 2)
-    interrupted, at_risk, _ = asyncio.run(consumer_warnings.consumer_caveats(cluster))
+    interrupted, _, at_risk = asyncio.run(consumer_warnings.consumer_caveats(cluster))
     assert "the consumer warehouse" in interrupted
     assert "slot warehouse does not exist on db2" in at_risk
 

@@ -15,6 +15,7 @@ from outlast._internal.assess.attached.health import HEALTH_TIMEOUT_S, healthy_p
 from outlast._internal.assess.attached.place import ONLY_IN_A_LAB, AttachedPlace, PlaceRequest
 from outlast._internal.assess.attached.reading import RunningDeployment, on_hosts, read_deployment, uses_entry
 from outlast._internal.assess.attached.repair import repmgr_services
+from outlast._internal.assess.attached.slots import SLOT_RULE, with_endangered_slots
 from outlast._internal.assess.attached.tour import was_unhealthy, with_step, without_carriers
 from outlast._internal.assess.experiment import Experiment
 from outlast._internal.assess.place import (
@@ -43,15 +44,23 @@ from outlast._internal.places.attached.emptied_directories import refuse_erasing
 from outlast._internal.places.attached.faults.guard import GuardedFault
 from outlast._internal.places.attached.faults.lifelines import LifelineError
 from outlast._internal.places.attached.guarded import AttachedCluster
+from outlast._internal.places.attached.logical_slots import SlotSurvey
 from outlast._internal.places.attached.managers import NO_MANAGER
 from outlast._internal.places.attached.other_writers import refuse_other_writers
 from outlast._internal.places.attached.session import reserved
 from outlast._internal.places.attached.side_effects import refuse_side_effects
-from outlast._internal.places.attached.spec import REBUILDS
+from outlast._internal.places.attached.slot_loss import (
+    drill_danger,
+    protects_slots,
+    settled_survey,
+    ways_out,
+)
+from outlast._internal.places.attached.spec import REBUILDS, SLOT_LOSS, AttachedSpec
 from outlast._internal.places.attached.tour_actions import may_diverge, spelled_out
 from outlast._internal.places.fault_places import FaultPlace, faults_at
 from outlast._internal.results.history.assessment import Assessment, TestedFailure, TriedRemedy, UntestedItem
 from outlast._internal.results.history.assessment_plan import AssessmentPlan
+from outlast._internal.results.history.review import ReviewItem
 from outlast._internal.review.files import review_clusters
 
 _SAFE: Final = (*faults_at(FaultPlace.IN_PLACE), "switchover")
@@ -97,6 +106,7 @@ async def in_place(name: str, request: PlaceRequest, *, resume: bool) -> AsyncIt
                 raise UnavailableError(error.message, hint=error.hint) from error
         elif trouble := await unit_trouble(cluster.attached):
             request.progress(f"the list has no failures of a service that is down: {trouble}")
+        slots = await settled_survey(cluster)
         caveats = await _survey(cluster)
         deployment = await place_type.read(cluster, request)
         if resumed and resumed.digest != deployment.digest:
@@ -110,6 +120,8 @@ async def in_place(name: str, request: PlaceRequest, *, resume: bool) -> AsyncIt
             name, deployment, request, resumed, earlier.before_change(stored, deployment.digest)
         )
         place.consumer_caveats = caveats
+        place.slots = slots
+        place.primary = await cluster.primary()
         if not cluster.attached.platform:
             await place.exclude_harmful_cuts()
         yield place
@@ -170,6 +182,9 @@ class InPlace(AttachedPlace):
         self.title = f"in place, on the attached cluster {name}"
         self.deployment = deployment
         self.consumer_caveats: Sequence[str] = ()
+        self.slots = SlotSurvey()
+        self.primary: str | None = None
+        """The primary when the plan was made."""
         self._resumed = resumed
         self._done: set[str] = set()
         self._before = before
@@ -209,7 +224,24 @@ class InPlace(AttachedPlace):
         failures = list(super().failures(spec))
         if spec.system == SYSTEM and not postgres_starts_at_boot(stack_of(spec)):
             failures = [_with_operator(failure) for failure in failures]
+        if self.slots.danger and protects_slots(cluster := self.cluster()):
+            failures = [self._sparing_slots(failure, cluster.attached) for failure in failures]
         return failures
+
+    def _sparing_slots(
+        self, failure: FailureMode | ExcludedFailure, attached: AttachedSpec
+    ) -> FailureMode | ExcludedFailure:
+        """Exclude a failure that could lose a logical slot. Each fault is checked again just before it happens."""
+        if isinstance(failure, ExcludedFailure):
+            return failure
+        planned = self.subject.spec.primary().name
+        first = self.names.get(planned, planned)
+        drill = on_lab(failure.drill, self.names, first, self.primary or first)
+        danger = drill_danger(attached, drill, self.slots, self.primary)
+        if not danger:
+            return failure
+        reason = f"{danger}; --allow {SLOT_LOSS} accepts the loss"
+        return ExcludedFailure(failure, reason, shortens_list=True, hint=ways_out(self.slots, attached))
 
     def adopt_finished_runs(self, experiments: Sequence[Experiment]) -> None:
         if self._resumed is None:
@@ -266,6 +298,16 @@ class InPlace(AttachedPlace):
             reason = "the clients may bypass these hosts' proxies; check `clients` in the cluster file"
             return ExcludedFailure(failure, reason, shortens_list=True)
         return super().exclusion(failure, cluster)
+
+    def review(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
+        review = self.configuration_review(spec)
+        if not self.slots.endangered or SLOT_RULE in self.request.ignore:
+            return review
+        return with_endangered_slots(review or (), self.slots, self.cluster().attached)
+
+    def configuration_review(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
+        """Return the review of the cluster's configuration, or None if there is none."""
+        return super().review(spec)
 
     def _may_strand_standbys(self, failure: FailureMode) -> bool:
         """Return whether a failure could let the old primary lead again, on a timeline that the standbys cannot follow.

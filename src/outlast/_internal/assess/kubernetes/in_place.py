@@ -82,7 +82,7 @@ class KubernetesInPlace(InPlace, KubernetesPlace):
         excluded = AttachedPlace.exclusion(self, failure, cluster)
         return excluded.reason if excluded else ""
 
-    def review(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
+    def configuration_review(self, spec: ClusterSpec) -> tuple[ReviewItem, ...] | None:
         return self.deployment.review
 
 

@@ -22,7 +22,7 @@ from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.lab.clusters import lookup
 from outlast._internal.places.attached.attachment import attach
 from outlast._internal.places.attached.platforms import PlatformRequest
-from outlast._internal.places.attached.spec import ALL_FAULTS, REBUILDS, SafetyLimits, as_name
+from outlast._internal.places.attached.spec import ALL_FAULTS, REBUILDS, SLOT_LOSS, SafetyLimits, as_name
 from outlast._internal.places.kubernetes import janitor
 from outlast._internal.places.kubernetes.cluster import KubernetesCluster
 from outlast._internal.places.kubernetes.discovery.cluster_file import locate
@@ -175,7 +175,7 @@ class ScratchCopy:
             limits=SafetyLimits(nodes=len(found.nodes)),  # one drain may stop every instance
             kubernetes=replace(found.kubernetes, drain_may_affect=("*",)),
         )
-        cluster = await attach(spec, ["load", ALL_FAULTS, REBUILDS, *self._grants])
+        cluster = await attach(spec, ["load", ALL_FAULTS, REBUILDS, SLOT_LOSS, *self._grants])
         assert isinstance(cluster, KubernetesCluster)
         await self._relay.enter_async_context(cluster.keeping_relay())
 

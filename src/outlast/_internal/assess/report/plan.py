@@ -47,7 +47,10 @@ def print_plan(console: Console, plan: AssessmentPlan, *, verbose: bool = False)
     add_columns(out, [header, *map(_row, plan.failures)], wrapped=1)
     if any(failure.after_healing for failure in plan.failures):
         out.prose(AFTER_HEALING, "dim", ("* ", "dim"))
-    out.prose(plan.caveat, "yellow")
+    caveat, _, code = plan.caveat.partition("\n")
+    out.prose(caveat, "yellow")
+    for line in code.splitlines():  # unwrapped, so that it can be pasted
+        out.line((line, "cyan"))
     _add_untested(out, "Excluded", plan.excluded)
     _add_untested(out, "Not tested", plan.not_tested)
     if is_brief and (others := described(plan.differences, decisive=False)):

@@ -99,6 +99,8 @@ class AttachedServers(FeaturedServers):
         """Whether the current workload writes logical decoding messages as well as rows."""
         self.new_side_effects = ""
         """The side effects that have appeared since the schema was created, even if they are gone again."""
+        self.were_slots_safe = False
+        """Whether the last check found that the logical slots would survive a change of primary."""
         self.empty_backup_nodes: set[str] = set()
         """The nodes on which this command has last seen pg_autoctl's backup_directory empty."""
         self._reply_watches: dict[int, consumers.ReplyWatch] = {}

@@ -16,6 +16,9 @@ from outlast._internal.base.wording import joined
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.places.attached import write_guard
 from outlast._internal.places.attached.cluster import AttachedServers
+from outlast._internal.places.attached.logical_slots import SlotSurvey, survey_slots
+from outlast._internal.places.attached.slot_advice import slot_advice
+from outlast._internal.places.attached.slot_loss import protects_slots, ways_out
 from outlast._internal.postgres.features.consumers import consumer_again
 from outlast._internal.results.history.features import FeatureState
 
@@ -27,9 +30,6 @@ DECODING_RULES: Final = (
     "With --allow load, you accept that Outlast's rows can reach two consumers that it cannot see: a logical slot on "
     "a server that replays your WAL archive, and a slot or publication that you create during a run. If you have "
     "either, give the workload a database of its own."
-)
-_LOGICAL_SLOTS: Final = (
-    "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical' AND NOT temporary"
 )
 
 
@@ -44,10 +44,8 @@ async def consumer_caveats(cluster: AttachedServers) -> list[str]:
 
 async def decoding_caveats(cluster: AttachedServers) -> list[str]:
     """Return the sentences about logical decoding for a plan and for ``outlast doctor``. Raises ClusterError."""
-    caveats = await endangered_slots(cluster)
-    if await _can_be_decoded(cluster):
-        caveats.append(DECODING_RULES)
-    return caveats
+    rules = [DECODING_RULES] if await _can_be_decoded(cluster) else []
+    return [*rules, *_slot_caveats(cluster, await survey_slots(cluster))]
 
 
 async def state_decoding_rules(cluster: AttachedServers) -> None:
@@ -61,17 +59,14 @@ async def _can_be_decoded(cluster: AttachedServers) -> bool:
     return any(rows_by_node.values()) and not cluster.is_scratch_copy
 
 
-async def endangered_slots(cluster: AttachedServers) -> list[str]:
-    """Describe each logical slot that some node lacks. Raises ClusterError."""
-    caveats = []
-    slots_by_node = await cluster.query_nodes(_LOGICAL_SLOTS)
-    for row in sorted(set().union(*slots_by_node.values())):
-        if lacking := [node for node, slots in slots_by_node.items() if row not in slots]:
-            caveats.append(
-                f"The logical slot {row[0]} does not exist on {joined(lacking)}. After a failover, its consumer "
-                "may stop for good, and have to copy its data again."
-            )
-    return caveats
+def _slot_caveats(cluster: AttachedServers, survey: SlotSurvey) -> list[str]:
+    if not survey.danger or cluster.is_scratch_copy:
+        return []
+    if protects_slots(cluster):
+        lead = f"Outlast runs nothing that can change the primary, because {survey.danger}."
+        return [f"{lead} {ways_out(survey, cluster.attached)}"]
+    lead = f"As you have allowed, a change of primary may stop a logical consumer for good: {survey.danger}."
+    return [f"{lead} {slot_advice(survey, cluster.attached)}"]
 
 
 @contextlib.asynccontextmanager
@@ -79,14 +74,14 @@ async def watch_consumers(cluster: AttachedServers, *, warns_first: bool = True)
     """Warn about each consumer that streamed before a with block, and does not stream after it.
 
     Args:
-        warns_first: Whether to begin by naming the slots that a failover would lose.
+        warns_first: Whether to begin by naming the slots that the user allows a failover to lose.
     """
     before: Sequence[FeatureState] = ()
     # `outlast heal` must also work on a cluster that is down.
     with contextlib.suppress(OutlastError):
         before = await cluster.streaming_consumers()
-        if warns_first:
-            for caveat in await endangered_slots(cluster):
+        if warns_first and not protects_slots(cluster):
+            for caveat in _slot_caveats(cluster, await survey_slots(cluster)):
                 LOG.warning("warning: %s", caveat)
     try:
         yield

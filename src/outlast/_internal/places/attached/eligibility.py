@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol, runtime_checkable
 
@@ -24,6 +24,8 @@ class Eligibility:
         silent: For each node whose own API did not answer, the error. Such a node may still be promoted.
         lists_others: Whether the manager has members besides the nodes that it was asked about. Only Patroni sets it.
         in_maintenance: The nodes that an operator has taken out of use. They count as down, even if they stream.
+        copied_slots: The slots that the manager copies to the standbys, or None if it has no such feature.
+        ignored_slots: Patroni's ``ignore_slots``, which describes the other slots that it does not drop.
     """
 
     barred: set[str] = field(default_factory=set)
@@ -35,6 +37,8 @@ class Eligibility:
     silent: dict[str, str] = field(default_factory=dict)
     lists_others: bool = False
     in_maintenance: set[str] = field(default_factory=set)
+    copied_slots: frozenset[str] | None = None
+    ignored_slots: Sequence[Mapping[str, object]] = ()
 
 
 @runtime_checkable

@@ -248,10 +248,12 @@ class ManagedCluster(AttachedCluster):
         from outlast._internal.places.attached.candidates import find_candidates
         from outlast._internal.places.attached.emptied_directories import refuse_erasing
         from outlast._internal.places.attached.failover_obstacles import observe_once
+        from outlast._internal.places.attached.slot_loss import refuse_slot_loss
 
         self.attached.require("switchover")
         await self.verify()
         await refuse_erasing(self)
+        await refuse_slot_loss(self, "switch over", target)
         await observe_once(self)
         view = await self.view()
         old = view.primary

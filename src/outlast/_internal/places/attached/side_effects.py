@@ -82,8 +82,9 @@ _REMEDIES: Final = {
 """The remedies for the effects that a separate database does not avoid."""
 _OWN_DATABASE: Final = (
     "give the workload a database of its own: run CREATE DATABASE outlast TEMPLATE template0, and name it in "
-    "--dsn, or in the cluster file's `database` and any `clients`. Then attach that file again, with the same "
-    "--allow options"
+    "--dsn, or in the cluster file's `database` and any `clients`. If the clients connect through PgBouncer, add "
+    "an entry for outlast under [databases] on each of its hosts, like your application's but with dbname=outlast, "
+    "and reload it. Then attach that file again, with the same --allow options"
 )
 
 

@@ -66,7 +66,7 @@ GRANTS: Final[Mapping[str, str]] = {
 ALL_FAULTS: Final = "faults=all"
 """The permission for switchovers, and for the faults that Outlast can inject without commands from the user.
 
-It does not include ``shared=HOST``, or the Kubernetes faults that must be allowed by name.
+It does not include ``shared=HOST``, ``slot-loss``, or the Kubernetes faults that must be allowed by name.
 """
 
 OTHER_WRITERS: Final = "other-writers"
@@ -78,9 +78,12 @@ REBUILDS: Final = "rebuilds"
 SIDE_EFFECTS: Final = "side-effects"
 """The permission to run a workload whose rows reach a logical consumer, or whose tables fire an event trigger."""
 
-PERMISSIONS: Final = ", ".join(
-    [*GRANTS, "faults=NAME", ALL_FAULTS, "shared=HOST", OTHER_WRITERS, REBUILDS, SIDE_EFFECTS]
-)
+SLOT_LOSS: Final = "slot-loss"
+"""The permission to change the primary although a logical consumer would not survive that. Nothing implies it."""
+
+_RISKS: Final = (OTHER_WRITERS, REBUILDS, SIDE_EFFECTS, SLOT_LOSS)
+
+PERMISSIONS: Final = ", ".join([*GRANTS, "faults=NAME", ALL_FAULTS, "shared=HOST", *_RISKS])
 """Everything that ``--allow`` accepts, for messages."""
 
 _MEANINGS: Final = {
@@ -124,7 +127,7 @@ def _grants(value: object) -> tuple[str, ...]:
         raise ValueError(f"must be a list, got {kind_of(value)}")
     grants: list[str] = []
     for word in (word.strip() for entry in value for word in str(entry).split(",")):
-        if word in GRANTS or word in (OTHER_WRITERS, REBUILDS, SIDE_EFFECTS):
+        if word in GRANTS or word in _RISKS:
             grants.append(word)
             continue
         continues = "=" not in word and bool(grants) and "=" in grants[-1]

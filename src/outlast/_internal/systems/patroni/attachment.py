@@ -346,6 +346,9 @@ class PatroniManager:
                 found.barred_by[node.name] = f"its tag {tag}"
             elif needs_synchronous and member.get("role") not in (*_SYNCHRONOUS, *LEADERS):
                 found.asynchronous.add(node.name)
+        found.copied_slots = _permanent_slots(config)
+        if isinstance(ignored := config.field("ignore_slots"), list):
+            found.ignored_slots = [matcher for matcher in ignored if isinstance(matcher, Mapping)]
         found.lists_others = len(listed) > len(nodes) - len(found.absent)
         return found
 
@@ -445,6 +448,14 @@ def _outage_s(config: http.Answer) -> float:
     pace = {key: str(config.field(key)) for key in ("ttl", "loop_wait")}
     known = {key: int(value) for key, value in pace.items() if value.isdecimal()}
     return outage_model(PATRONI.replace(ClusterSpec(system="patroni"), known)).outage_s
+
+
+def _permanent_slots(config: http.Answer) -> frozenset[str]:
+    slots, postgresql = config.field("slots"), config.field("postgresql")
+    use_slots = postgresql.get("use_slots", True) if isinstance(postgresql, Mapping) else True
+    if not isinstance(slots, Mapping) or str(use_slots).lower() not in _TRUE:
+        return frozenset()
+    return frozenset(map(str, slots))
 
 
 def _sync_policy(config: http.Answer) -> SyncPolicy:

@@ -25,8 +25,8 @@ allow_option = click.option(
     multiple=True,
     metavar="WHAT",
     help="Actions to allow on an existing cluster: load, switchover, faults=NAME,…, faults=all, shared=HOST, "
-    "other-writers, rebuilds, side-effects. With load, Outlast's rows reach your standbys, your WAL archive and "
-    "whatever reads those.",
+    "other-writers, rebuilds, side-effects, slot-loss. With load, Outlast's rows reach your standbys, your WAL "
+    "archive and whatever reads those.",
 )
 
 

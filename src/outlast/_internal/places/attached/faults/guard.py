@@ -1,7 +1,7 @@
 """The safety checks that run before a fault is injected into an attached cluster.
 
 The user must have allowed the fault, and any effect on services shared with other clusters. The cluster must keep
-its quorum, the targets must really be its nodes, and a standby must be able to take over.
+its quorum, the targets must really be its nodes, and a standby must be able to take over with the logical slots.
 """
 
 from __future__ import annotations
@@ -34,6 +34,7 @@ from outlast._internal.places.attached.refusals import (
     shared_refusal,
     takes_dcs_member,
 )
+from outlast._internal.places.attached.slot_loss import refuse_harmful_fault
 from outlast._internal.places.attached.units import HostUnits
 from outlast._internal.results.history.history import Ending
 
@@ -89,6 +90,9 @@ class GuardedFault(Fault):
             return
         await self.check_lifelines(on, params)
         await self._refuse_erasing()
+        await refuse_harmful_fault(
+            self._cluster, self.name, split_targets(on), params, await self._cluster.primary()
+        )
         if self.name == "switchover" or (self._breaks and not _STANDBY_TARGETS.issuperset(split_targets(on))):
             await observe_once(self._cluster)
             await self._refuse_early(on, params)
@@ -133,6 +137,9 @@ class GuardedFault(Fault):
         self.check_hosts(cluster, targets, params)
         await self._refuse_erasing()
         view = await cluster.view()
+        await refuse_harmful_fault(self._cluster, self.name, targets, params, view.primary)
+        if view.missing and not self._cluster.machines.broken:
+            view = await cluster.view()  # Patroni may have restarted a standby to copy a slot
         needs_failover = self.name == "switchover" or (self._breaks and view.primary in targets)
         if needs_failover and await observe_once(self._cluster):
             view = await cluster.view()
@@ -153,6 +160,7 @@ class GuardedFault(Fault):
         if self._breaks and injection.targets != targets:  # the fault also hits co-located nodes
             self._hold_quorum(injection.targets, unhealthy)
             await self._verify(injection.targets)
+            await refuse_harmful_fault(self._cluster, self.name, injection.targets, params, view.primary)
         if not is_later_stage:
             await self._require_candidate(injection, view)
         return injection
