@@ -17,6 +17,7 @@ from outlast._internal.deployment.stack.directory import read_directory
 from outlast._internal.frontends.cli.tools import collect
 from outlast._internal.lab.hosts.attached.transport import MachineAccess
 from outlast._internal.places.as_written.differences.side_services import leave_out_side_services
+from outlast._internal.places.as_written.production.backup_jobs import backup_jobs
 
 pytestmark = pytest.mark.lab
 
@@ -29,6 +30,7 @@ SYSTEMCTL = """#!/bin/sh
 case $2 in ha.service) set -- $1 {ha};; keepalived.service) set -- $1 enabled active;; *) exit 1;; esac
 case $1 in is-enabled) echo $2;; is-active) echo $3;; esac
 """
+USERS = "root:x:0:0::/root:/bin/sh\npostgres:x:5:5::/var/lib/postgresql:/bin/sh\n"
 COPIED = {
     "etc/systemd/system/ha.service": "[Service]\nExecStart=/opt/venv/bin/patroni /srv/ha.yml\n",
     "etc/systemd/system/ha.service.d/a.conf": "[Service]\nEnvironmentFile=-/srv/variables\n",
@@ -186,13 +188,12 @@ async def test_a_crontab_keeps_only_its_backup_lines_and_their_variables(tmp_pat
         "var/spool/cron/crontabs/ann": "0 1 * * * pg_basebackup -D /home/ann/copy\n",
         "opt/tools/payroll": "#!/bin/sh\necho run pg_basebackup first\n",
         "etc/crontab": "0 1 * * * root run-parts /etc/cron.daily\n",
-        "etc/cron.daily/not-executable": "pg_basebackup -D /srv/base\n",
-        "etc/cron.d/ignored.cron": "0 1 * * * postgres pg_basebackup -D /srv/base\n",
         "etc/debian_version": "12\n",
-        "etc/passwd": "postgres:x:5:5::/var/lib/postgresql:/bin/sh\n",
+        "etc/passwd": USERS,
     }
     access = host(tmp_path, 1)
     write_files(tmp_path / "db1", copied | others)
+    (tmp_path / "db1/var/spool/cron/crontabs/postgres").chmod(0o600)
     await collect_hosts([access], tmp_path / "out")
     files = further_files(tmp_path / "out/db1")
     crontab = files.pop("var/spool/cron/crontabs/postgres")
@@ -201,12 +202,66 @@ async def test_a_crontab_keeps_only_its_backup_lines_and_their_variables(tmp_pat
     assert (tmp_path / "out/db1/opt/tools/nightly").stat().st_mode & 0o100
 
 
+JOB = "0 1 * * * postgres pgbackrest backup\n"
+
+
+@pytest.mark.parametrize(
+    ("files", "mode", "doubt"),
+    [
+        ({"etc/cron.d/job": f"MAILTO=ann\n{JOB}# no newline"}, 0o644, ""),
+        ({"etc/cron.d/job": JOB.strip()}, 0o644, "line 1 does not end with a newline"),
+        ({"etc/cron.d/job": f"{JOB}0 2 * * * root true"}, 0o644, "line 2 does not end with a newline"),
+        ({"etc/cron.d/job": f"MAILTO=\n{JOB}"}, 0o644, "line 1 assigns nothing"),
+        ({"etc/cron.d/job": f"\ufeff# Backups\n{JOB}"}, 0o644, "line 1 starts with a byte order mark"),
+        ({"etc/cron.d/job": f"{JOB}0 2 * * * ann true\n"}, 0o644, "does not know the user of line 2"),
+        ({"etc/cron.d/job": JOB}, 0o664, "someone other than root can write"),
+        ({"etc/cron.d/job.cron": JOB}, 0o644, "a file with a dot"),
+        ({"var/spool/cron/crontabs/postgres": "@daily pgbackrest backup\n"}, 0o644, "mode is not 0600"),
+        ({"etc/cron.daily/job": "#!/bin/sh\npgbackrest backup\n"}, 0o644, "not executable"),
+        (
+            {
+                "etc/cron.daily/job": "#!/bin/sh\npgbackrest backup\n",
+                "etc/crontab": "@daily root run-parts /etc/cron.daily\nx\n",
+            },
+            0o755,
+            "/etc/crontab runs /etc/cron.daily, and Debian's cron ignores the whole file",
+        ),
+        (
+            {"opt/job.sh": "#!/bin/sh\npgbackrest backup\n", "etc/cron.d/job": "@daily root /opt/job.sh\n"},
+            0o644,
+            "/opt/job.sh is not executable",
+        ),
+        ({"etc/cron.d/job": f"{JOB.strip()} >>/var/log/job.log\n", "var/log/job.log": "done\n"}, 0o644, ""),
+        (
+            {
+                "etc/cron.d/job": JOB,
+                "usr/local/bin/systemctl": SYSTEMCTL.format(ha="enabled active").replace(
+                    "*)", "cron*) echo inactive; exit;; *)"
+                ),
+            },
+            0o644,
+            "cron is not running on db1",
+        ),
+    ],
+)
+async def test_a_collected_job_keeps_the_reason_why_cron_ignores_it(
+    tmp_path: Path, files: dict[str, str], mode: int, doubt: str
+) -> None:
+    access = host(tmp_path, 1)
+    write_files(tmp_path / "db1", files | {"etc/debian_version": "12\n", "etc/passwd": USERS})
+    (tmp_path / "db1" / next(iter(files))).chmod(mode)
+    await collect_hosts([access], tmp_path / "out")
+    (job,) = backup_jobs(read_directory(str(tmp_path / "out")))
+    assert doubt in job.doubt and bool(job.doubt) == bool(doubt), job.doubt
+
+
 async def test_an_enabled_backup_timer_is_copied_with_its_service(tmp_path: Path) -> None:
     units = "etc/systemd/system"
     timer = "[Timer]\nOnCalendar=daily\nUnit=save@%i.service\n"
     copied = {
         f"{units}/save@.service": "[Service]\nExecStart=/usr/bin/pgbackrest --stanza=%i backup\n",
         f"{units}/save@.service.d/a.conf": "[Service]\nEnvironmentFile=-/etc/default/save-%i\n",
+        f"{units}/nightly@shop.timer.d/a.conf": "[Timer]\nRandomizedDelaySec=1h\n",
         "etc/default/save-shop": "PGBACKREST_TYPE=full\n",
     }
     others = {
@@ -232,7 +287,7 @@ async def test_a_backup_job_loses_its_secrets_alike_on_each_host_and_is_not_deci
     }
     accesses = [host(tmp_path, 1), host(tmp_path, 2)]
     for name in ("db1", "db2"):
-        write_files(tmp_path / name, files | {"etc/pgbackrest/gcs.json": "{}"})
+        write_files(tmp_path / name, files | {"etc/pgbackrest/gcs.json": "{}", "etc/passwd": USERS})
     await collect_hosts(accesses, tmp_path / "out")
     copied = further_files(tmp_path / "out/db1")
     assert copied.keys() == files.keys()

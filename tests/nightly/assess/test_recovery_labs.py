@@ -164,6 +164,54 @@ def test_only_a_job_that_leaves_a_backup_proves_a_restore(tmp_path, command, sta
     assert words in " ".join([restores["reason"], *restores["risks"]])
 
 
+SOURCING_JOB = "0 1 * * * postgres source /etc/default/backup && pgbackrest --stanza=$STANZA backup\n"
+
+
+@pytest.mark.parametrize(
+    ("crontab", "state", "words"),
+    [
+        (f"SHELL=/bin/bash\n{SOURCING_JOB}", "proved", "cron.d/backup:2 took a backup"),
+        (SOURCING_JOB, "failed", "source: not found"),
+        (PGBACKREST_JOB.strip(), "untested", "line 1 does not end with a newline"),
+    ],
+)
+def test_a_job_proves_a_restore_only_as_cron_would_run_it(tmp_path, crontab, state, words):
+    files = with_pgbackrest(tmp_path)
+    put(files, "etc/default/backup", "STANZA=shop\n")
+    put(files, "etc/cron.d/backup", crontab)
+    restores = cells(files, RESTORE)["a backup restores"]
+    assert (restores["state"], restores["is_testable"]) == (state, True) and words in restores["reason"], (
+        restores
+    )
+
+
+@pytest.mark.parametrize(
+    ("lines", "state", "words"),
+    [
+        (
+            "ProtectSystem=full\nExecStartPre=-/bin/false\nExecStart={backup}",
+            "proved",
+            "backup.timer took a backup",
+        ),
+        ("ExecStart={backup} >> /tmp/backup.log 2>&1", "failed", "command does not allow parameters"),
+        ("ProtectSystem=strict\nPrivateTmp=yes\nExecStart={backup}", "failed", "Read-only file system"),
+    ],
+)
+def test_a_timer_proves_a_restore_only_as_systemd_would_run_it(tmp_path, lines, state, words):
+    files = with_pgbackrest(tmp_path)
+    service = lines.format(backup="/usr/bin/pgbackrest --stanza=shop --type=full backup")
+    put(files, "etc/cron.d/backup", "")
+    put(files, "etc/systemd/system/backup.service", f"[Service]\nType=oneshot\nUser=postgres\n{service}\n")
+    put(
+        files,
+        "etc/systemd/system/backup.timer",
+        "[Timer]\nOnCalendar=daily\n[Install]\nWantedBy=timers.target\n",
+    )
+    put(files, "etc/systemd/system-preset/60-backup.preset", "enable backup.timer\n")
+    restores = cells(files, RESTORE)["a backup restores"]
+    assert restores["state"] == state and words in restores["reason"], restores
+
+
 def test_a_job_that_only_the_first_primary_has_is_a_risk(tmp_path):
     files = with_pgbackrest(tmp_path)
     for host in ("db2", "db3"):

@@ -27,6 +27,8 @@ DATA_FILES: Final = "/etc/outlast/data-files"
 """Where a lab host keeps the user's files for the data directory until Patroni creates the data directory."""
 SHARED: Final = "/etc/outlast/shared"
 """The file that lists the directories which a host shares with the others, as over NFS."""
+IGNORED_JOBS: Final = "/etc/outlast/ignored-jobs"
+"""The file in which ``outlast collect`` lists the scheduled jobs that a host does not run, as ``PATH: REASON``."""
 LIVE_SETTINGS: Final = "patroni-live.yml"
 """The name of the file with the output of ``patronictl show-config``.
 

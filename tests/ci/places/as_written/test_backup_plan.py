@@ -63,76 +63,47 @@ def test_a_plain_archive_is_read_backwards_only_if_it_is_known_to_be_shared(tmp_
     assert shared.restore_command == "test -f /srv/wal/%f.gz && gzip -dc /srv/wal/%f.gz > %p"
 
 
+def test_the_job_for_full_backups_comes_first(tmp_path):
+    crontab = "".join(f"@daily postgres pgbackrest --type={kind} backup\n" for kind in ("diff", "full"))
+    job = plan_of(cluster(tmp_path, PUSH, **{"etc/cron.d/backups": crontab})).jobs[0]
+    assert (job.host, job.user) == ("db1", "postgres") and job.place.endswith("backups:2")
+
+
+def timer_files(lines):
+    return {
+        "etc/systemd/system/base.timer": "[Timer]\nOnCalendar=daily\n[Install]\nWantedBy=timers.target\n",
+        "etc/systemd/system/base.service": "[Unit]\nAfter=patroni.service\n[Service]\nUser=postgres\n"
+        f"ExecStartPre=/usr/bin/patronictl -c /etc/patroni/patroni.yml list\nExecStart=pgbackrest backup\n{lines}\n",
+        "etc/systemd/system-preset/60-base.preset": "enable base.timer\n",
+    }
+
+
 @pytest.mark.parametrize(
-    ("files", "user", "script"),
+    ("lines", "names"),
     [
         (
-            {
-                "etc/cron.d/backups": "STANZA='shop'\n"
-                "0 1 * * 1-6 postgres pgbackrest --stanza=$STANZA --type=diff backup\n"
-                "0 1 * * 0 postgres pgbackrest --stanza=$STANZA --type=full backup >/tmp/$(date +\\%F) %input\n"
-            },
-            "postgres",
-            "export STANZA=shop\npgbackrest --stanza=$STANZA --type=full backup >/tmp/$(date +%F) ",
+            "ProtectSystem=strict\nPrivateDevices=yes\nMemoryMax=1G\nRestrictAddressFamilies=AF_UNIX AF_INET",
+            set(),
         ),
         (
-            {
-                "var/spool/cron/crontabs/postgres": "@daily vacuumdb -a\n@daily /opt/nightly\n",
-                "opt/nightly": "#!/bin/sh\npgbackrest --stanza=shop \\\n  backup\n",
-            },
-            "postgres",
-            "/opt/nightly",
-        ),
-        (
-            {
-                "etc/systemd/system/dump@full.timer": "[Timer]\nOnCalendar=daily\n",
-                "etc/systemd/system/dump@.service": "[Service]\nExecStart=/usr/bin/pgbackrest --type=%i backup\n",
-            },
-            "root",
-            "/usr/bin/pgbackrest --type=full backup",
+            "DynamicUser=yes\nRestrictAddressFamilies=AF_INET",
+            {"lab-dynamicuser", "lab-restrictaddressfamilies"},
         ),
     ],
 )
-def test_a_job_runs_as_its_scheduler_would_run_it(tmp_path, files, user, script):
+def test_a_backups_service_prevents_a_pass_only_with_a_directive_that_the_lab_ignores(tmp_path, lines, names):
+    spec = spec_of(cluster(tmp_path, **timer_files(lines)))
+    assert {difference.name for difference in spec.differences if difference.decisive} == names
+
+
+def test_a_backups_service_that_is_also_enabled_keeps_its_commands(tmp_path):
+    files = {
+        path.replace("base", "backup"): text.replace("base", "backup")
+        for path, text in timer_files("").items()
+    }
+    files["etc/systemd/system-preset/61-boot.preset"] = "enable backup.service\n"
     job = plan_of(cluster(tmp_path, PUSH, **files)).jobs[0]
-    assert (job.host, job.user, job.script) == ("db1", user, script)
-
-
-@pytest.mark.parametrize(
-    ("crontab", "is_doubtful"),
-    [
-        ("@daily postgres nightly\n", True),
-        ("PATH=/usr/bin\n@daily postgres true && nightly >/dev/null\n", True),
-        ("PATH=/usr/local/bin:/usr/bin\n@daily postgres nightly\n", False),
-        ("@daily postgres /usr/local/bin/nightly | logger -t nightly\n", False),
-    ],
-)
-def test_a_job_that_cron_may_not_find_proves_nothing(tmp_path, crontab, is_doubtful):
-    script = "#!/bin/sh\npgbackrest --stanza=shop backup\n"
-    plan = plan_of(cluster(tmp_path, PUSH, **{"etc/cron.d/backup": crontab, "usr/local/bin/nightly": script}))
-    assert bool(plan.jobs[0].doubt) == is_doubtful
-
-
-TIMER = {
-    "etc/systemd/system/base.timer": "[Timer]\nOnCalendar=daily\n",
-    "etc/systemd/system/base.service": "[Service]\nExecStart=/usr/bin/pgbackrest backup\n",
-}
-
-
-@pytest.mark.parametrize(
-    ("files", "doubt"),
-    [
-        (TIMER, "nothing enables base.timer"),
-        ({**TIMER, "etc/systemd/system-preset/60-base.preset": "enable base.timer\n"}, ""),
-        (
-            {"etc/cron.d/base.cron": "@daily postgres pgbackrest backup\n"},
-            "Debian's cron ignores a file with a dot",
-        ),
-    ],
-)
-def test_a_job_that_is_never_scheduled_proves_nothing(tmp_path, files, doubt):
-    found = plan_of(cluster(tmp_path, PUSH, **files)).jobs[0].doubt
-    assert found.startswith(doubt) and bool(found) == bool(doubt)
+    assert (job.unit, job.doubt) == ("backup", "")
 
 
 def test_a_routine_backup_job_is_no_decisive_difference(tmp_path):

@@ -158,22 +158,26 @@ def test_other_services_and_jobs_stay_decisive(prod, files):
     ("unit", "line", "is_decisive"),
     [
         ("patroni", "PrivateDevices=yes", True),
-        ("patroni", "NoNewPrivileges=yes", True),
-        ("patroni", "NoNewPrivileges=no", False),
+        ("patroni", "NoNewPrivileges=yes", False),
         ("patroni", "ProtectKernelModules=yes", True),
-        ("patroni", "ProtectSystem=strict", True),
-        ("patroni", "ReadOnlyPaths=/var", True),
+        ("patroni", "ProtectKernelModules=no", False),
+        ("patroni", "ProtectSystem=strict", False),
+        ("patroni", "DevicePolicy=strict", True),
+        ("patroni", "RestrictAddressFamilies=AF_UNIX", True),
         ("patroni", "MemoryMax=1G", True),
-        ("patroni", "PrivateTmp=yes", False),
         ("patroni", "CPUAccounting=yes", False),
         ("haproxy", "PrivateDevices=yes", False),
-        ("haproxy", "NoNewPrivileges=yes", False),
-        ("haproxy", "ProtectSystem=full", False),
+        ("haproxy", "ProtectKernelModules=yes", False),
     ],
 )
-def test_hardening_is_decisive_only_if_it_can_block_the_service(prod, unit, line, is_decisive):
+def test_hardening_is_decisive_only_if_the_lab_may_hide_its_effect(prod, unit, line, is_decisive):
     stack = read(prod, {f"etc/systemd/system/{unit}.service.d/a.conf": f"[Service]\n{line}\n"})
-    assert [one.decisive for one in stack.differences if one.file.endswith("a.conf")] == [is_decisive]
+    (difference,) = [one for one in stack.differences if one.file.endswith("a.conf")]
+    assert (difference.line, difference.decisive, "cannot show" in difference.lab) == (
+        2,
+        is_decisive,
+        is_decisive,
+    )
 
 
 @pytest.mark.parametrize(

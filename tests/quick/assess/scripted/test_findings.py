@@ -225,7 +225,9 @@ async def test_a_decisive_difference_rules_out_a_pass_unless_it_is_accepted(
     )
     result = await assess(ScriptedLabs(lambda *_: Happening()), spec=spec)
     assert (result.verdict, len(result.tested)) == (verdict, 3)
-    assert json_document.document(result)["summary"].startswith(answer)
+    summary = json_document.document(result)["summary"]
+    assert summary.startswith(answer)
+    assert ("--accept lab-a-callback" in summary) == ("db1.yml:7: a callback: it is not run." in summary)
     assert load_assessment(Path(result.store)).differences == spec.differences
     for text in (junit_cases.junit(result), page.html(result)):
         assert "db1.yml:7: a callback: it is not run" in text

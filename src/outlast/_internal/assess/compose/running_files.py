@@ -10,7 +10,6 @@ import json
 import math
 import posixpath
 import re
-import shlex
 import shutil
 from collections.abc import Mapping, Sequence
 from glob import escape
@@ -23,6 +22,7 @@ from outlast._internal.assess.compose.survey import SurveyedContainer
 from outlast._internal.base.errors import HostError
 from outlast._internal.base.private_files import write_private
 from outlast._internal.deployment.formats.pg_autoctl import config_path
+from outlast._internal.deployment.formats.units import command_line
 from outlast._internal.deployment.hosts import COLLECTED_PRESET, FORMATION_FILE, LIVE_SETTINGS, VERSIONS_FILE
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.remote import encoded
@@ -189,7 +189,7 @@ def _unit_files(
     container: SurveyedContainer, program: str, arguments: Sequence[str], variables: Mapping[str, str]
 ) -> dict[str, str]:
     process, files = container.programs[program], {}
-    command = shlex.join([f"/usr/bin/{program}", *arguments]).replace("%", "%%").replace("$", "$$")
+    command = command_line([f"/usr/bin/{program}", *arguments])
     restart = _RESTART.get(container.details["HostConfig"]["RestartPolicy"]["Name"], "no")
     files[f"{UNITS}/{program}.service"] = (
         f"[Service]\nExecStart={command}\nEnvironmentFile={VARIABLES}/{program}\n"

@@ -19,7 +19,9 @@ from outlast._internal.assess.report.wording import count, elapsed, listed, seco
 from outlast._internal.base.lab_differences import (
     OPERATOR_NAME,
     SIMULATED_OPERATOR,
+    LabDifference,
     decisive_summary,
+    described,
     how_to_accept,
     unaccepted,
 )
@@ -28,6 +30,7 @@ from outlast._internal.results.history.coverage import RECOVERY, TOUR, groups_of
 from outlast._internal.results.history.duties import TAKES_OVER
 from outlast._internal.results.report.review import counted
 
+_DIFFERENCES_SHOWN: Final = 4
 _WHAT_HAPPENED: Final = {
     FindingKind.LOST_WRITES: "lost committed writes",
     FindingKind.TWO_WRITERS: "let two primaries accept writes",
@@ -112,7 +115,8 @@ def overall_result(assessment: Assessment) -> str:
     )
     if still_open:
         return (
-            f"There is no verdict: {decisive_summary(still_open)}. Review the differences, and add "
+            f"There is no verdict: {decisive_summary(still_open)}. {_first_differences(still_open)} A pass would "
+            "hide any failure that such a difference causes on your hosts. Review the differences, and add "
             f"{how_to_accept(still_open)} to get a verdict on the lab as it is."
         )
     if SIMULATED_OPERATOR in assessment.assumed and not assessment.differences_accepted:
@@ -265,6 +269,12 @@ def is_left_out(reason: str) -> bool:
 
 def describe_left_out(items: Sequence[str], reason: str) -> str:
     return f"{count(len(items), 'failure')} that {reason.removesuffix(_LEFT_OUT)} left out"
+
+
+def _first_differences(differences: Sequence[LabDifference]) -> str:
+    """Return a sentence for each of the first differences, with its file, its line and what the lab does instead."""
+    lines = [line.rpartition(" [")[0].rstrip(".") for line in described(differences)]
+    return " ".join(f"{line}." for line in lines[:_DIFFERENCES_SHOWN])
 
 
 def simulation_note(assessment: Assessment) -> str:

@@ -1,20 +1,23 @@
 """Finds the cron jobs and systemd timers that take a physical backup, and the files that they need.
 
-Every job is read, because only its scripts may show what it does. Nothing of the other jobs is kept.
+Every job is read, because only its scripts may show what it does. Of the other jobs, only a line that makes cron
+ignore a backup job is kept.
 """
 
 from __future__ import annotations
 
 import posixpath
 import re
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 from typing import Final
 
 from outlast._internal.deployment.collect import scripts
 from outlast._internal.deployment.collect.script_reader import ScriptReader
 from outlast._internal.deployment.commands import code_of, with_constants
+from outlast._internal.deployment.formats.crontab import CronLine, read_crontab
 from outlast._internal.deployment.formats.units import UNIT_DIRECTORIES, load_unit
-from outlast._internal.deployment.remote import ask
+from outlast._internal.deployment.hosts import IGNORED_JOBS
+from outlast._internal.deployment.remote import ask, encoded
 
 _TAKES_BACKUP: Final = re.compile(
     r"\b(pg_basebackup|barman-cloud-backup(?!-)|backup-push|pg_backup_start|pg_start_backup)\b"
@@ -23,6 +26,7 @@ _TAKES_BACKUP: Final = re.compile(
 )
 _ONLY_MENTIONS: Final = re.compile(r"\b(echo|printf|logger|[ep]?grep|pidof)[ \t][^\n|;&]*")
 _CRON_VARIABLE: Final = re.compile(r"\s*(\w+)\s*=")
+_PERIODIC: Final = re.compile(r"/etc/cron\.(hourly|daily|weekly|monthly)/")
 _IMPLICIT_VARIABLE: Final = re.compile(
     r"PATH|SHELL|HOME|LD_LIBRARY_PATH|(CRON_)?TZ|(PG|WAL[GE]_|BARMAN_|BACKUP_PATH|AWS_|AZURE_|GOOGLE_)\w*"
 )
@@ -39,6 +43,11 @@ def takes_backup(text: str) -> bool:
     return bool(_TAKES_BACKUP.search(_ONLY_MENTIONS.sub("", code)))
 
 
+def appended_logs(command: str) -> list[str]:
+    """Return the files directly in /var/log to which a command redirects its output. Only root can create them."""
+    return re.findall(r">\s*(/var/log/[\w.-]++)(?![^\s;&|)])", command)
+
+
 class BackupJobs:
     """The scheduled backup jobs of one host.
 
@@ -52,6 +61,8 @@ class BackupJobs:
         self._hostname = hostname
         self.files: dict[str, str] = {}
         self.is_complete = True
+        self._is_debian = True
+        self._ignored: dict[str, str] = {}
 
     async def find(self, users: Iterable[str], drop_ins: Collection[str]) -> None:
         """Read the system's jobs and the crontabs of ``users``. Raises HostError.
@@ -60,12 +71,16 @@ class BackupJobs:
             drop_ins: The paths of the drop-ins of all the host's services.
         """
         found = await ask(self._reader.access, scripts.SCHEDULED_JOBS, sorted(users))
-        for path, text in (await self._reader.read(found["crontab"])).items():
-            await self._add_crontab(path, text)
+        self._is_debian = bool(found["debian"])
+        self._ignored = found["ignored"]
         for path, text in (await self._reader.read(found["periodic"])).items():
             if await self._add_needs(text, posixpath.dirname(path)):
                 self.files[path] = text
-        await self._add_timers(found["timer"], drop_ins)
+        for path, text in (await self._reader.read(found["crontab"])).items():
+            await self._add_crontab(path, text)
+        await self._add_timers(found["timer"], [*drop_ins, *found["timer-drop-in"]], found["idle"])
+        if ignored := sorted(self._ignored.keys() & self.files.keys()):
+            self.files[IGNORED_JOBS] = "".join(f"{path}: {self._ignored[path]}\n" for path in ignored)
         self.is_complete = not found["denied"] and not self._reader.denied
 
     async def _add_needs(self, commands: str, directory: str = "", variables: str = "") -> str:
@@ -84,7 +99,21 @@ class BackupJobs:
         self.files |= called
         if "pgbackrest" in code.lower():
             await self._add_pgbackrest_configuration(f"{variables}\n{code}")
+        await self._add_environment(code)
+        if logs := appended_logs(commands):
+            self.files |= dict.fromkeys((await ask(self._reader.access, scripts.EXISTING, logs))["path"], "")
         return code
+
+    async def _add_environment(self, code: str) -> None:
+        """Add the variables of /etc/environment that a job needs. PAM passes them to cron's jobs."""
+        for path, text in (await self._reader.read(["/etc/environment"])).items():
+            lines = self.files.get(path, "").splitlines()
+            for line in text.splitlines():
+                variable = _CRON_VARIABLE.match(line.removeprefix("export "))
+                if variable and variable[1] != "PATH" and _is_needed(variable[1], code):
+                    lines.append(line)
+            if lines:
+                self.files[path] = "".join(f"{line}\n" for line in dict.fromkeys(lines))
 
     async def _add_pgbackrest_configuration(self, code: str) -> None:
         named = _PGBACKREST_CONFIG.findall(code)
@@ -93,7 +122,7 @@ class BackupJobs:
         self.files |= await self._reader.read(paths)
 
     async def _add_crontab(self, path: str, text: str) -> None:
-        """Add a crontab's backup lines, and the variables that they need."""
+        """Add a crontab's backup lines, the variables that they need, and the lines that make cron ignore them."""
         lines = text.split("\n")
         assigned: dict[str, int] = {}
         kept: set[int] = set()
@@ -105,12 +134,51 @@ class BackupJobs:
                 if code := await self._add_needs(line, variables=variables):
                     kept.add(index)
                     kept.update(own for name, own in assigned.items() if _is_needed(name, f"{line}\n{code}"))
-        if kept:
-            blanked = [line if index in kept else "" for index, line in enumerate(lines)]
-            self.files[path] = "\n".join(blanked).rstrip("\n") + "\n"
+        periodic = self._periodic_lines(lines) if path == "/etc/crontab" else set()
+        if not kept and not periodic:
+            return
+        owner = posixpath.basename(path) if path.startswith("/var/") else ""
+        crontab = read_crontab(encoded(text), owner=owner, is_debian=self._is_debian)
+        jobs = [line for line in crontab.lines if line.number - 1 in kept]
+        self._note_unexecutable(path, [job.command for job in jobs])
+        deciding = crontab.lines if self._is_debian else jobs
+        await self._note_unknown_users(path, deciding)
+        fatal = next(({line.number - 1} for line in deciding if line.error), set())
+        if not kept and not fatal:
+            return
+        if periodic:
+            kept |= periodic | {own for name, own in assigned.items() if _is_needed(name, "")}
+        blanked = "\n".join(line if index in kept | fatal else "" for index, line in enumerate(lines))
+        self.files[path] = re.sub(r"\n+\Z", "\n", blanked)
 
-    async def _add_timers(self, names: Collection[str], drop_ins: Collection[str]) -> None:
-        """Add the timers whose service takes a backup. A template's timer gets the name of its enabled instance."""
+    def _periodic_lines(self, lines: list[str]) -> set[int]:
+        """Return the lines of /etc/crontab that run a directory with a backup script."""
+        directories = {posixpath.dirname(path) for path in self.files if _PERIODIC.match(path)}
+        return {index for index, line in enumerate(lines) if any(own in code_of(line) for own in directories)}
+
+    async def _note_unknown_users(self, path: str, lines: Sequence[CronLine]) -> None:
+        users = sorted({line.user for line in lines if line.user})
+        unknown = (await ask(self._reader.access, scripts.UNKNOWN_USERS, users))["unknown"]
+        affected = [own for own in self.files if path == "/etc/crontab" and _PERIODIC.match(own)]
+        for line in lines:
+            if line.user in unknown:
+                reason = f"cron does not know the user of line {line.number} of {path}"
+                self._ignored |= dict.fromkeys([path, *affected], reason)
+
+    def _note_unexecutable(self, path: str, commands: Iterable[str]) -> None:
+        """Note a job whose script lacks the permission that a lab gives to every script."""
+        for program in (word for command in commands for word in command.split()[:1]):
+            if program in self.files and program not in self._reader.executables:
+                self._ignored[path] = f"{program} is not executable"
+
+    async def _add_timers(
+        self, names: Collection[str], drop_ins: Collection[str], idle: Collection[str]
+    ) -> None:
+        """Add the timers whose service takes a backup. A template's timer gets the name of its enabled instance.
+
+        Args:
+            idle: The timers that are enabled, but not active.
+        """
         units = await self._reader.read(path for name in names for path in _unit_paths(name, "timer"))
         timers: dict[str, tuple[str, str]] = {}
         for name in names:
@@ -127,12 +195,18 @@ class BackupJobs:
             unit = load_unit(service, units, units.__getitem__, self._hostname)
             if unit is None:
                 continue
-            commands = unit.all("ExecStartPre", "ExecStart", "ExecStartPost")
+            commands = unit.all("ExecCondition", "ExecStartPre", "ExecStart", "ExecStartPost")
             commands += [f". {file.lstrip('-')}" for file in unit.all("EnvironmentFile")]
             variables = [f"{name}={value}" for name, value in unit.environment(lambda _path: "").items()]
             if await self._add_needs("\n".join(commands), unit.get("WorkingDirectory"), "\n".join(variables)):
                 self.files[path] = text
                 self.files |= {own: units[own] for own in unit.paths}
+                name = posixpath.basename(path).removesuffix(".timer")
+                directories = tuple(f"{place}.d/" for place in _unit_paths(name, "timer"))
+                self.files |= await self._reader.read(own for own in drop_ins if own.startswith(directories))
+                self._note_unexecutable(path, unit.all("ExecStart"))
+                if name in idle:
+                    self._ignored[path] = f"{name}.timer is not active"
 
 
 def _is_needed(variable: str, code: str) -> bool:

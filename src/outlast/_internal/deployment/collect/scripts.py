@@ -99,20 +99,40 @@ done
 LIVE: Final = r"""
 record fact live; cat "$1/patroni.dynamic.json" || PATH="$PATH:$3" timeout 20 patronictl -c "$2" show-config
 """
-# Lists the jobs that cron and systemd would run. The arguments are the users whose crontabs count.
+# Lists the jobs of cron and systemd, and why the host ignores some. The arguments are the users whose crontabs count.
 SCHEDULED_JOBS: Final = r"""
-for path in /etc/crontab /etc/cron.d/* /etc/cron.hourly/* /etc/cron.daily/* /etc/cron.weekly/* /etc/cron.monthly/*; do
-  case ${path##*/} in *.*) [ -e /etc/debian_version ] && continue;; esac  # Debian's cron ignores such names
-  case $path in
-    /etc/crontab|/etc/cron.d/*) record crontab "$path";;
-    *) [ -x "$path" ] && record periodic "$path";;
-  esac
+[ -e /etc/debian_version ] && record debian yes
+case $(systemctl is-active cron.service crond.service | tr '\n' ' ') in
+  ''|'active '*|*' active ') stopped=;;
+  *) stopped='cron is not running';;
+esac
+job() {  # The arguments are the kind, the path, a reason, and the test of find for which that reason holds.
+  [ -f "$2" ] && record "$1" "$2" || return
+  path=$2 reason=$3; shift 3
+  [ -n "$(find -L "$path" \( "$@" \))" ] || reason=$stopped
+  [ -z "$reason" ] || { record ignored "$path"; printf %s "$reason"; }
+}
+for path in /etc/crontab /etc/cron.d/*; do
+  job crontab "$path" 'cron ignores the file, which someone other than root can write' ! -user 0 -o -perm /022
+done
+for path in /etc/cron.hourly/* /etc/cron.daily/* /etc/cron.weekly/* /etc/cron.monthly/*; do
+  job periodic "$path" 'run-parts skips the file, which is not executable' ! -perm /111
 done
 for top in /etc/cron.d /etc/cron.hourly /etc/cron.daily /etc/cron.weekly /etc/cron.monthly; do
   [ -d "$top" ] && [ ! -r "$top" ] && record denied "$top"
 done
-for user; do record crontab "/var/spool/cron/crontabs/$user"; record crontab "/var/spool/cron/$user"; done
+for user; do
+  record crontab "/var/spool/cron/crontabs/$user"; record crontab "/var/spool/cron/$user"  # to notice a denial
+  job crontab "/var/spool/cron/crontabs/$user" 'cron ignores the file, whose mode is not 0600' ! -perm 600
+  job crontab "/var/spool/cron/$user" 'cron ignores the file, which others can write' -perm /022
+done
 for link in /etc/systemd/system/*.wants/*.timer; do
-  [ -L "$link" ] && record timer "$(basename "$link" .timer)"
+  [ -L "$link" ] && name=$(basename "$link" .timer) && record timer "$name" || continue
+  case $(systemctl is-active "$name.timer") in inactive|failed) record idle "$name";; esac
+done
+for path in /etc/systemd/system/*.timer.d/*.conf /usr/lib/systemd/system/*.timer.d/*.conf; do
+  [ -f "$path" ] && record timer-drop-in "$path"
 done
 """
+UNKNOWN_USERS: Final = 'for user; do id -u -- "$user" >/dev/null || record unknown "$user"; done'
+EXISTING: Final = 'for path; do [ -f "$path" ] && record path "$path"; done'

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import shlex
 from dataclasses import dataclass, field
 from typing import Final
 
 from outlast._internal.deployment.facts.model import UnitFact
 from outlast._internal.deployment.facts.services import LiveHost, LiveService
+from outlast._internal.deployment.formats.units import command_line
 from outlast._internal.deployment.services import SERVER_OWNERS
 
 _DEFAULT_UNITS: Final = {"pgpool": "pgpool2", "pg_autoctl": "pgautofailover"}
@@ -88,7 +88,7 @@ def _supplied_unit(service: LiveService, startup: Startup) -> str:
     program = service.fact.program
     if program != "postgres":
         return _DEFAULT_UNITS.get(program, program)
-    command = shlex.join([service.executable or "postgres", "-D", service.directory, *service.argv[1:]])
+    command = command_line([service.executable or "postgres", "-D", service.directory, *service.argv[1:]])
     startup.units[f"/etc/systemd/system/{_OWN_POSTGRES}.service"] = (
         f"[Service]\nUser={service.fact.user}\nKillSignal=SIGINT\nKillMode=mixed\nExecStart={command}\n"
     )

@@ -1,7 +1,8 @@
-"""Reads systemd's service units. Sources: systemd.unit(5), systemd.service(5), systemd.exec(5), systemd.preset(5)."""
+"""Reads systemd's units. Sources: systemd.unit(5), systemd.service(5), systemd.exec(5), systemd.preset(5)."""
 
 from __future__ import annotations
 
+import math
 import re
 import shlex
 import signal
@@ -18,6 +19,14 @@ BY_HAND: Final = "/etc/outlast/started-by-hand"
 STOPPED: Final = "/etc/outlast/stopped"
 """The path of a file on a host that lists the services that a reboot would start, but that are not running."""
 CONDITIONS: Final = ("PathExists", "PathIsDirectory", "FileNotEmpty", "DirectoryNotEmpty", "FileIsExecutable")
+TRIGGERS: Final = (
+    "OnCalendar",
+    "OnBootSec",
+    "OnStartupSec",
+    "OnActiveSec",
+    "OnUnitActiveSec",
+    "OnUnitInactiveSec",
+)
 _SECTIONS: Final = {
     "Unit": re.compile(
         r"Description|Documentation|After|Before|Wants|Requires|Requisite|BindsTo|PartOf|Conflicts|OnFailure"
@@ -26,7 +35,9 @@ _SECTIONS: Final = {
     "Service": re.compile(
         r"Exec\w+|Type|User|Group|Environment(File)?|WorkingDirectory|PIDFile|RemainAfterExit|Restart\w*|Kill\w+"
         r"|SuccessExitStatus|Timeout\w*Sec|PermissionsStartOnly|\w+Directory|Limit\w+|OOMScoreAdjust|WatchdogSec"
+        r"|NoNewPrivileges|(Private|Protect|Device|ReadOnly|ReadWrite|Inaccessible)\w+"
     ),
+    "Timer": re.compile(rf"{'|'.join(TRIGGERS)}|AccuracySec|RandomizedDelaySec|Persistent|Unit"),
     "Install": re.compile(r"WantedBy|RequiredBy|Alias|Also|DefaultInstance"),
 }
 """The common directives of each section.
@@ -37,12 +48,32 @@ _QUOTED: Final = r"""(?s:'([^']*)'|"((?:[^"\\]|\\.)*)")"""
 _VARIABLE: Final = rf"(?ms)^[ \t]*(\w+)[ \t]*=[ \t]*((?:{_QUOTED}[ \t]*)*)((?:[^\\\n]|\\.)*)"
 """An assignment in an EnvironmentFile. Unlike in a shell, quotes count only at the start of the value."""
 _SECONDS: Final = {
-    **dict.fromkeys(("us", "usec"), 1e-6),
+    **dict.fromkeys(("", "s", "sec", "second", "seconds"), 1),
+    **dict.fromkeys(("us", "usec", "µs", "μs"), 1e-6),
     **dict.fromkeys(("ms", "msec"), 0.001),
     **dict.fromkeys(("m", "min", "minute", "minutes"), 60),
     **dict.fromkeys(("h", "hr", "hour", "hours"), 3600),
     **dict.fromkeys(("d", "day", "days"), 86400),
     **dict.fromkeys(("w", "week", "weeks"), 604800),
+    **dict.fromkeys(("M", "month", "months"), 2629800),
+    **dict.fromkeys(("y", "year", "years"), 31557600),
+}
+_SPAN_PART: Final = r"(\d++(?:\.\d++)?|\.\d++)\s*+([^\W\d]*+)\s*+"
+_QUOTED_WORD: Final = r""" "((?:[^"\\]|\\.)*)" | '((?:[^'\\]|\\.)*)' | ([^\s"'\\]|\\.) """
+"""A part of a word of a command, as a verbose pattern."""
+_ESCAPES: Final = dict(zip("abfnrstv\\\"'", "\a\b\f\n\r \t\v\\\"'", strict=True))
+_FIXED_SPECIFIERS: Final = {
+    "%": "%",
+    "t": "/run",
+    "S": "/var/lib",
+    "C": "/var/cache",
+    "L": "/var/log",
+    "E": "/etc",
+    "T": "/tmp",
+    "V": "/var/tmp",
+    "h": "/root",  # these three describe the service manager, and not the unit's user
+    "u": "root",
+    "g": "root",
 }
 _LINE_END: Final = re.compile(r"\r\n?|\n")
 
@@ -57,19 +88,21 @@ class Directive(NamedTuple):
 
 @dataclass(slots=True)
 class Unit:
-    """A service, with its drop-ins.
+    """A service or a timer, with its drop-ins.
 
     Attributes:
-        name: The unit's name without ``.service``.
+        name: The unit's name without a suffix such as ``.service``.
         directives: The assignments of each key. The keys are ordered by their last assignment.
         misplaced: The directives that systemd ignores, because they are in the wrong section.
         paths: The unit file and its drop-ins.
+        unresolved: The specifiers that are left in the values, such as ``%F``, each with its key and its line.
     """
 
     name: str
     directives: dict[str, list[Directive]] = field(default_factory=dict)
     misplaced: list[tuple[str, Directive]] = field(default_factory=list)
     paths: list[str] = field(default_factory=list)
+    unresolved: list[tuple[str, str, Directive]] = field(default_factory=list)
 
     @property
     def names(self) -> set[str]:
@@ -135,6 +168,16 @@ class Unit:
         return variables
 
 
+def timespan_s(text: str) -> float | None:
+    """Return a time span such as ``1min 30s`` in seconds, or None if systemd rejects it."""
+    if text == "infinity":
+        return math.inf
+    parts = re.findall(_SPAN_PART, text)
+    if not re.fullmatch(f"(?:{_SPAN_PART})+", text) or any(suffix not in _SECONDS for _, suffix in parts):
+        return None
+    return sum(float(number) * _SECONDS[suffix] for number, suffix in parts)
+
+
 def environment_file(written: str, path: str) -> dict[str, Directive]:
     """Return the variables in an ``EnvironmentFile``, each with the line that sets it."""
     return dict(_variables_in(written, path))
@@ -164,19 +207,56 @@ def split(line: str) -> list[str]:
         return line.split()
 
 
+def command_line(argv: Iterable[str]) -> str:
+    """Return the value of an ``Exec`` line that runs exactly these arguments."""
+    return re.sub(r"[%$\\]", r"\g<0>\g<0>", shlex.join(argv))
+
+
+def has_closed_quotes(line: str) -> bool:
+    """Return whether systemd can split an ``Exec`` line into words."""
+    return bool(re.fullmatch(rf"(?x)(?:{_QUOTED_WORD}|\s)*", line))
+
+
+def _command_words(line: str) -> list[str]:
+    """Split an ``Exec`` line. Unlike a shell, systemd reads C's escapes in all quotes, and keeps unknown ones."""
+    if not re.search(r"""['"\\]""", line) or not has_closed_quotes(line):
+        return line.split()
+    words = []
+    for word in re.finditer(rf"(?x)(?:{_QUOTED_WORD})+", line):
+        parts = re.findall(f"(?x){_QUOTED_WORD}", word[0])
+        text = "".join(map("".join, parts))
+        words.append(
+            ";" if word[0] == "\\;" else re.sub(r"\\(x[\da-fA-F]{2}|[0-3][0-7]{2}|.)", _escaped, text)
+        )
+    return words
+
+
+def _escaped(escape: re.Match[str]) -> str:
+    code = escape[1]
+    if len(code) == 1:
+        return _ESCAPES.get(code, escape[0])
+    return chr(int(code[1:], 16) if code.startswith("x") else int(code, 8))
+
+
 def command(line: str, variables: Mapping[str, str]) -> tuple[str, list[str]]:
     """Return the prefix of an ``Exec`` line, such as ``-`` or ``+``, and its arguments."""
-    rest, argv = line.lstrip("-+!:"), []
-    for word in split(rest):
-        if re.fullmatch(r"\$\w+", word):
+    rest = line.lstrip("-+!:")
+    prefix = line.removesuffix(rest)
+    if ":" in prefix:
+        return prefix, _command_words(rest)
+    argv = []
+    for word in _command_words(rest):
+        if re.match(r"\$[^{$]", word):  # the whole word counts as the name, even in $HOME/bin
             argv += split(variables.get(word[1:], ""))
         else:
             argv.append(
                 re.sub(
-                    r"\$\$|\$\{(\w+)\}", lambda match: variables.get(match[1], "") if match[1] else "$", word
+                    r"\$\$|\$\{([^:}]+)\}",
+                    lambda match: variables.get(match[1], "") if match[1] else "$",
+                    word,
                 )
             )
-    return line.removesuffix(rest), argv
+    return prefix, argv
 
 
 @lru_cache(maxsize=4096)
@@ -185,13 +265,15 @@ def section_of(key: str) -> str:
     return next((section for section, keys in _SECTIONS.items() if keys.fullmatch(key)), "")
 
 
-def _is_misplaced(key: str, section: str) -> bool:
-    return section_of(key) != section if section_of(key) else section not in ("Unit", "Service")
+def _is_misplaced(key: str, section: str, kind: str) -> bool:
+    if section_of(key):
+        return section_of(key) != section or section not in ("Unit", kind.title(), "Install")
+    return section not in ("Unit", kind.title())
 
 
-def _places(name: str) -> list[str]:
+def _places(name: str, kind: str = "service") -> list[str]:
     prefix, at, _ = name.partition("@")
-    return [f"{directory}/{stem}.service" for stem in (name, prefix + at) for directory in UNIT_DIRECTORIES]
+    return [f"{directory}/{stem}.{kind}" for stem in (name, prefix + at) for directory in UNIT_DIRECTORIES]
 
 
 def is_masked(name: str, paths: Collection[str], read: Callable[[str], str]) -> bool:
@@ -217,51 +299,56 @@ def real_name(name: str, paths: Collection[str], read: Callable[[str], str]) -> 
     return next((stem for stem in stems if stem != name), name)
 
 
-def load_unit(name: str, paths: Iterable[str], read: Callable[[str], str], hostname: str) -> Unit | None:
-    """Return a service, or None if it is missing or masked.
+def load_unit(
+    name: str, paths: Iterable[str], read: Callable[[str], str], hostname: str, kind: str = "service"
+) -> Unit | None:
+    """Return a unit, or None if it is missing or masked.
 
     Args:
         paths: All files of the host that may be units.
+        kind: ``service`` or ``timer``.
     """
     prefix, _, instance = name.partition("@")
-    known, places = set(paths), _places(name)
+    known, places = set(paths), _places(name, kind)
     main = next((path for path in places if path in known), None)
     if main is None or not read(main):
         return None
-    candidates = [path for path in known if ".service.d/" in path and path.endswith(".conf")]
+    candidates = [path for path in known if f".{kind}.d/" in path and path.endswith(".conf")]
     drop_ins = {
         PurePosixPath(path).name: path
         for place in reversed(places)
         for path in candidates
         if path.startswith(f"{place}.d/")
     }
-    specifiers = {
-        "%": "%",
+    specifiers = _FIXED_SPECIFIERS | {
         "H": hostname,
         "l": hostname,
         "i": instance,
         "I": instance.replace("-", "/"),
         "p": prefix,
-    }
-    specifiers |= {
         "N": name,
-        "n": f"{name}.service",
-        "t": "/run",
-        "S": "/var/lib",
-        "L": "/var/log",
-        "E": "/etc",
+        "n": f"{name}.{kind}",
     }
     unit = Unit(name, paths=[main, *(drop_ins[key] for key in sorted(drop_ins))])
     for path in unit.paths:
         for section, key, written, line in _assignments(read(path)):
             value = re.sub("%(.)", lambda specifier: specifiers.get(specifier[1], specifier[0]), written)
-            if not _is_misplaced(key, section):
-                earlier = unit.directives.pop(key, [])
-                earlier.append(Directive(value, path, line))
-                unit.directives[key] = earlier if value else []  # an empty value resets the list
+            directive = Directive(value, path, line)
+            if not _is_misplaced(key, section, kind):
+                _assign(unit, key, directive)
+                letters = (letter for letter in re.findall("%(.)", written) if letter not in specifiers)
+                unit.unresolved += [(f"%{letter}", key, directive) for letter in letters if letter.isalnum()]
             elif not section.startswith("X-"):
-                unit.misplaced.append((key, Directive(value, path, line)))
+                unit.misplaced.append((key, directive))
     return unit
+
+
+def _assign(unit: Unit, key: str, directive: Directive) -> None:
+    """Add a line to a unit. An empty value resets the key, and an empty trigger resets all triggers."""
+    earlier = unit.directives.pop(key, [])
+    unit.directives[key] = [*earlier, directive] if directive.value else []
+    if key in TRIGGERS and not directive.value:
+        unit.directives.update((trigger, []) for trigger in TRIGGERS)
 
 
 @lru_cache(maxsize=4096)

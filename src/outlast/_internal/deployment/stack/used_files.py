@@ -59,6 +59,17 @@ def files_named(host: StackHost, paths: Iterable[str], texts: Iterable[str] = ()
     return found
 
 
+def with_called_scripts(host: StackHost, commands: str) -> str:
+    """Return some commands, and the code of the scripts that they may run, directly or through each other."""
+    texts, found = [commands], set[str]()
+    for text in texts:  # the loop appends each newly found script to `texts`
+        for path in sorted(set(_named_in(host, "/", text)) - found):
+            found.add(path)
+            if host.text(path).startswith("#!") or path.endswith(".sh"):
+                texts.append(_code(host, path))
+    return "\n".join(texts)
+
+
 def _code(host: StackHost, path: str) -> str:
     text = host.text(path)
     return "" if "\0" in text[:100] else re.sub(r"(?m)^(Description|Documentation)=.*", "", code_of(text))

@@ -87,7 +87,10 @@ class HasSealedHosts(HasEntryHost, Protocol):
         ...
 
     async def note_running_services(self, targets: Collection[str]) -> None:
-        """Record which services must be started again if the coming fault reboots one of the ``targets``."""
+        """Record which services must be started again if the coming fault reboots one of the ``targets``.
+
+        The hosts also learn that a fault is coming, so that no timer fires at a lucky moment.
+        """
         ...
 
     async def before_healing(

@@ -10,10 +10,12 @@ from typing import Final
 from outlast._internal.base.lab_differences import FailurePath, LabDifference
 from outlast._internal.deployment.collect.backup_jobs import takes_backup
 from outlast._internal.deployment.commands import code_of
-from outlast._internal.deployment.formats.units import UNIT_DIRECTORIES, enabled_units
+from outlast._internal.deployment.formats.units import STOPPED, UNIT_DIRECTORIES, enabled_units
 from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
-from outlast._internal.deployment.services import services_at_boot, with_units
-from outlast._internal.deployment.stack.used_files import files_named
+from outlast._internal.deployment.services import list_units, services_at_boot, with_units
+from outlast._internal.deployment.stack.used_files import files_named, with_called_scripts
+from outlast._internal.deployment.timers import HostTimer, timers_of
+from outlast._internal.places.as_written.differences.lab_timers import idle_reason, is_frequent, plan_timers
 from outlast._internal.places.as_written.software.programs import locate
 
 _SIDE_NAME: Final = re.compile(
@@ -42,13 +44,12 @@ _SIGNALS_ITSELF: Final = re.compile(
     r"|pg_autoctl|etcd|consul|zookeeper)\b)(.*?)\bp?kill(?:all)?\b"
 )
 """Matches the ``kill`` with which a unit stops or reloads its own process. Such a line names no cluster program."""
-_JOB: Final = re.compile(r".*/systemd/.*\.(timer|socket|path|mount)|/etc/cron.*|/var/spool/cron.*")
+_JOB: Final = re.compile(r".*/systemd/.*\.(socket|path|mount)|/etc/cron.*|/var/spool/cron.*")
 ROUTING_PROGRAMS: Final = ("haproxy", "pgbouncer", "keepalived", "vip-manager", "pgpool")
 """The programs between the clients and the servers."""
 SKIPPED_JOB: Final = "this file starts something"
-_RARE_TIMER: Final = re.compile(
-    r"OnCalendar\s*=\s*(?!minutely|(\S+\s+)?\*:(\*|\d+[/,])).*|On\w+Sec\s*=\s*[\d.]+\s*[hdw].*"
-)
+_ONLY_FOR_BACKUP: Final = "the lab runs a backup job only when it needs a backup"
+_NO_PART_IN_FAILOVER: Final = "the lab does not run it, because a failover does not depend on it"
 _FREQUENT_CRON_LINE: Final = re.compile(r"\s*(@reboot|(\*|\S*[/,-]\S*)\s+\*\s)")
 _PATH_COMMANDS: Final[Mapping[FailurePath, str]] = {
     "routing": rf"\b({'|'.join(ROUTING_PROGRAMS)})|\bpcp_\w+|\bip +a\w* +(add|del)",
@@ -67,19 +68,46 @@ def leave_out_side_services(stack: Stack) -> None:
         services = services_at_boot(complete)
         names = {*enabled_units(host.files, host.text), *(service.unit.name for service in services)}
         names -= {service.unit.name for service in services if service.program}
-        for name in sorted(filter(_SIDE_NAME.fullmatch, names)):
+        timers = timers_of(complete)
+        backups = names & {timer.service.name for timer in timers if timer.service and _takes_backup(timer)}
+        list_units(host, STOPPED, *sorted(backups))  # their units must stay, for the step that tests them
+        for name in sorted(filter(_SIDE_NAME.fullmatch, names - backups)):
             if not _CHANGES_CLUSTER.search(_text_of(host, _unit_files(host, name))):
-                lab = "the lab does not run it, because a failover does not depend on it"
-                _replace_unit(host, name, stack.differ(host.name, f"{name}.service", lab, decisive=False))
+                left_out = stack.differ(host.name, f"{name}.service", _NO_PART_IN_FAILOVER, decisive=False)
+                _replace_unit(host, name, left_out)
         if "confd" in names and _only_lists_servers(host):
             lab = "the lab lacks it, so HAProxy keeps its list of servers and relies on its health checks"
             left_out = stack.differ(host.name, "confd rewrites haproxy.cfg", lab, decisive=False)
             _replace_unit(host, "confd", left_out)
         for path in filter(_JOB.fullmatch, host.files):
-            lab = "the lab starts only services"
-            if takes_backup(_text_of(host, _job_files(host, path))):
-                lab += ", and runs a backup job only when it needs a backup"
-            stack.differ(host.source(path).file, SKIPPED_JOB, lab, decisive=not _is_routine(host, path))
+            files = [path, *_unit_files(host, _job_name(path))]
+            lab = "the lab starts only services and timers"
+            if takes_backup(_code_of_job(host, files)):
+                lab = _ONLY_FOR_BACKUP
+            stack.differ(host.source(path).file, SKIPPED_JOB, lab, decisive=not _is_routine(host, files))
+        plan_timers(host, [timer for timer in timers if _note_timer(stack, timer)])
+
+
+def _takes_backup(timer: HostTimer) -> bool:
+    return takes_backup(_code_of_job(timer.host, _timer_files(timer)))
+
+
+def _timer_files(timer: HostTimer) -> list[str]:
+    return [timer.path, *(timer.service.paths if timer.service else ())]
+
+
+def _note_timer(stack: Stack, timer: HostTimer) -> bool:
+    """Record what the lab does with a timer. Return whether the lab can run it."""
+    file = timer.host.source(timer.path).file
+    if _is_routine(timer.host, _timer_files(timer)):
+        lab = _ONLY_FOR_BACKUP if _takes_backup(timer) else _NO_PART_IN_FAILOVER
+        stack.differ(file, SKIPPED_JOB, lab, decisive=False)
+        return False
+    if reason := idle_reason(timer) or timer.enabling_obstacle():
+        stack.differ(file, SKIPPED_JOB, f"the lab does not, because {reason}")
+    else:
+        stack.differ(file, SKIPPED_JOB, "the lab runs the timer as late as systemd may", decisive=False)
+    return not idle_reason(timer)
 
 
 def _only_lists_servers(host: StackHost) -> bool:
@@ -115,6 +143,10 @@ def _text_of(host: StackHost, paths: list[str]) -> str:
     return "\n".join([commands, *(code_of(host.text(path)) for path in _scripts_of(host, commands))])
 
 
+def _code_of_job(host: StackHost, paths: list[str]) -> str:
+    return with_called_scripts(host, _commands_in(host, paths))
+
+
 def _commands_in(host: StackHost, paths: list[str]) -> str:
     commands = re.sub(r"(?m)^(?!Exec)\w+=.*", "", "\n".join(code_of(host.text(path)) for path in paths))
     return _SIGNALS_ITSELF.sub(r"\1\2", commands)
@@ -135,23 +167,18 @@ def _job_name(job: str) -> str:
     return posixpath.basename(job).removesuffix(".timer").removesuffix(".socket")
 
 
-def _job_files(host: StackHost, job: str) -> list[str]:
-    stated = re.findall(r"(?m)^Unit=(\S+)\.service", host.text(job))
-    return [job, *_unit_files(host, next(iter(stated), _job_name(job)))]
-
-
-def _is_routine(host: StackHost, job: str) -> bool:
-    """Return whether a timer or a cron file looks like routine work that leaves the cluster's state alone."""
-    text = _text_of(host, _job_files(host, job))
-    looks_routine = _SIDE_NAME.fullmatch(_job_name(job)) or _ROUTINE_WORK.search(text) or takes_backup(text)
+def _is_routine(host: StackHost, files: list[str]) -> bool:
+    """Return whether a job, whose own file comes first, looks like routine work that leaves the cluster alone."""
+    text = _code_of_job(host, files)
+    looks_routine = (
+        _SIDE_NAME.fullmatch(_job_name(files[0])) or _ROUTINE_WORK.search(text) or takes_backup(text)
+    )
     return bool(looks_routine) and not _CHANGES_CLUSTER.search(_ONLY_ASKS.sub("", text))
 
 
 def paths_of_job(host: StackHost, job: str) -> tuple[FailurePath, ...]:
     """Return the paths on which a job's commands act. There are none if it would hardly run during a failure."""
-    if not _runs_often(job, code_of(host.text(job))):
-        return ()
-    commands = _commands_in(host, _job_files(host, job))
+    commands = _commands_in(host, _files_of_frequent_job(host, job))
     scripts = {posixpath.basename(path): code_of(host.text(path)) for path in _scripts_of(host, commands)}
     # A script counts only if its name is written out. A word such as "patroni" also names the directory of its hooks.
     everything = "\n".join([commands, *scripts.values()])
@@ -165,9 +192,9 @@ def paths_of_job(host: StackHost, job: str) -> tuple[FailurePath, ...]:
     return tuple(sorted(found))
 
 
-def _runs_often(job: str, text: str) -> bool:
-    """Return whether a job runs at boot, or more often than hourly."""
+def _files_of_frequent_job(host: StackHost, job: str) -> list[str]:
+    """Return the files of a timer that fires within a run, or of a crontab that runs at boot or within an hour."""
     if job.endswith(".timer"):
-        triggers = re.findall(r"(?m)^On(?:Calendar|\w+Sec)\s*=.*", text)
-        return not all(map(_RARE_TIMER.fullmatch, triggers))
-    return any(map(_FREQUENT_CRON_LINE.match, text.splitlines()))
+        timers = [timer for timer in timers_of(host) if timer.path == job and is_frequent(timer)]
+        return [path for timer in timers for path in _timer_files(timer)]
+    return [job] if any(map(_FREQUENT_CRON_LINE.match, code_of(host.text(job)).splitlines())) else []

@@ -8,9 +8,11 @@ from typing import Final
 from outlast._internal.deployment.formats.units import (
     CONDITIONS,
     STOPPED,
+    Unit,
     enabled_units,
     is_masked,
     listed_units,
+    load_unit,
     real_name,
 )
 from outlast._internal.deployment.hosts import Stack, StackHost
@@ -24,7 +26,9 @@ from outlast._internal.deployment.services import (
     services_at_boot,
     skip_reason,
 )
-from outlast._internal.deployment.stack.used_files import text_read_by
+from outlast._internal.deployment.stack.used_files import text_read_by, with_called_scripts
+from outlast._internal.places.as_written.differences.lab_timers import timed_services
+from outlast._internal.places.as_written.production.backup_jobs import backup_jobs
 
 _HONOURED: Final = re.compile(
     r"Exec(Start(Pre|Post)?|Stop(Post)?|Reload)|Type|User|Environment(File)?|WorkingDirectory|PIDFile|RemainAfterExit"
@@ -32,41 +36,67 @@ _HONOURED: Final = re.compile(
     r"|Timeout(Start|Stop)?Sec|After|Before|Wants|Requires|PartOf|PermissionsStartOnly|(Runtime|State|Logs)Directory"
     rf"|(Condition|Assert)({'|'.join(CONDITIONS)})|Description|Documentation|WantedBy|Alias"
 )
+_IMITATED: Final = re.compile(
+    r"Protect(System|Home)|Private(Tmp|Network)|(ReadOnly|ReadWrite|Inaccessible)(Paths|Directories)|DeviceAllow"
+    r"|ExecCondition|CacheDirectory"
+)
+"""Matches the directives that the lab obeys, but still lists, so that ``--accept`` keeps taking their names."""
 _HARMLESS: Final = re.compile(
     r"(Supplementary)?Groups?|Also|Limit\w+|OOMScoreAdjust|Nice|(IO|CPU)Scheduling\w+|Standard(Input|Output|Error)"
     r"|Syslog\w+|Log(Level|Rate|Extra|Name)\w+|UMask|NotifyAccess|GuessMainPID|DefaultDependencies|DefaultInstance"
     r"|\w+DirectoryMode|RuntimeDirectoryPreserve|RequiresMountsFor|BindReadOnlyPaths|TasksMax|ReloadPropagatedFrom"
-    r"|\w+Accounting|(CPU|IO|BlockIO)(Weight|Shares)|CPUAffinity|Memory(Low|Min)|Slice|KeyringMode|ReadWrite\w+"
+    r"|\w+Accounting|(CPU|IO|BlockIO)(Weight|Shares)|CPUAffinity|Memory(Low|Min)|Slice|KeyringMode"
     r"|ProtectControlGroups|PrivateMounts"
 )
-_SANDBOX: Final = re.compile(
-    r"NoNewPrivileges|Private(Devices|Tmp)|Device(Policy|Allow)|LockPersonality|SystemCallArchitectures"
-    r"|Protect(System|Home|Clock|Hostname|Kernel(Tunables|Modules|Logs))|Restrict(Realtime|SUIDSGID|Namespaces)"
+_HARMLESS_IN_BACKUP: Final = re.compile(
+    r"On(Failure|Success)|Memory\w+|CPUQuota|IO\w+Max|ConditionACPower|BindsTo|RuntimeMaxSec|ProtectProc|ProcSubset"
+    r"|RemoveIPC"
 )
-"""Matches systemd's sandboxing directives, which the lab ignores.
-
-Most of them matter only if the service's files use a command or a path that the directive would block. ``_BLOCKED``
-maps a pattern of directives to a pattern of such uses.
-"""
-_BLOCKED: Final = {
-    # For a user other than root, most of these directives imply NoNewPrivileges, which breaks commands such as sudo.
-    r"(?!PrivateTmp|Protect(System|Home)|Device).*": r"\b(sudo|su|doas|runuser|ping|arping|sysctl|modprobe)\s",
-    r"PrivateTmp": r"/tmp\b",
-    r"ProtectHome": r"/(home|root)\b|\b(ssh|scp|rsync)\s",
-    r"ProtectSystem": r"\bconfig_dir\b|(>|\b(tee|cp|mv|ln|rm|touch|sed +-i)\s).*[$/]|data.?dir\w*\W+/(etc|usr)/",
+"""Matches what cannot keep the small backup of a lab from starting."""
+_IMPLY_NO_PRIVILEGES: Final = re.compile(
+    r"PrivateDevices|LockPersonality|SystemCallArchitectures|Protect(Clock|Hostname|Kernel(Tunables|Modules|Logs))"
+    r"|Restrict(Realtime|SUIDSGID|Namespaces)"
+)
+"""Matches the directives that imply NoNewPrivileges for a user other than root, in some versions of systemd."""
+_NEEDS_PRIVILEGES: Final = re.compile(r"\b(sudo|su|doas|runuser|ping|arping|sysctl|modprobe)\s")
+_GAINS_PRIVILEGES_UNSEEN: Final = re.compile(r"\b(doas|ping|arping)\s")
+"""Matches the programs that fail under NoNewPrivileges, although they work in a lab."""
+_OBEYED: Final = "the lab's service manager obeys it in place of systemd"
+_IGNORED: Final = "the lab's service manager ignores it"
+_PARTLY_HONOURED: Final = {
+    "NoNewPrivileges": "the lab only refuses sudo and su",
+    "PrivateDevices": "the lab only hides the watchdog",
+    "DevicePolicy": "the lab only hides the watchdog",
 }
-_HIDES_DEVICES: Final = re.compile(r"PrivateDevices|Device(Policy|Allow)|ProtectClock")
 _NEEDLESS_CAPABILITIES: Final = {"CAP_NET_BIND_SERVICE", "CAP_IPC_LOCK", "CAP_SYS_NICE", "CAP_SYS_RESOURCE"}
 
 
 def note_units(stack: Stack) -> None:
     """Record which systemd units the lab supplies or lacks, and which directives the lab ignores."""
     live = stack.live_settings.text if stack.live_settings else ""
+    jobs = backup_jobs(stack)
     for host in stack.hosts:
         _note_absent_services(stack, host)
         for service in services_at_boot(host):
             _note_supplied(stack, service)
-            _note_directives(stack, service, live if service.program == "patroni" else "")
+            text = (
+                ""
+                if all(map(_HARMLESS.fullmatch, _other_directives(service.unit)))
+                else text_read_by(service)
+            )
+            _note_directives(stack, service, text + live if service.program == "patroni" else text)
+        for name in sorted(timed_services(host)):
+            _note_timed_service(stack, host, name, is_backup=False)
+        for job in jobs:
+            if job.host == host.name and job.unit and not job.doubt:
+                _note_timed_service(stack, host, job.unit, is_backup=True)
+
+
+def _note_timed_service(stack: Stack, host: StackHost, name: str, *, is_backup: bool) -> None:
+    if unit := load_unit(name, host.files, host.text, host.name):
+        commands = unit.all(*(key for key in unit.directives if key.startswith("Exec")))
+        text = with_called_scripts(host, "\n".join([*commands, ""]))
+        _note_directives(stack, HostService(host, unit, "", [], ""), text, is_backup=is_backup)
 
 
 def _note_absent_services(stack: Stack, host: StackHost) -> None:
@@ -101,36 +131,55 @@ def _note_supplied(stack: Stack, service: HostService) -> None:
         stack.differ(host.name, f"there is no {unit.name}.service", lab, decisive=False)
 
 
-def _note_directives(stack: Stack, service: HostService, live_settings: str) -> None:
-    ignored = [key for key in service.unit.directives if not _HONOURED.fullmatch(key)]
-    text = text_read_by(service) + live_settings if any(map(_SANDBOX.fullmatch, ignored)) else ""
-    for key in ignored:
+def _other_directives(unit: Unit) -> list[str]:
+    """Return the keys that count as differences."""
+    return [key for key, lines in unit.directives.items() if lines and not _HONOURED.fullmatch(key)]
+
+
+def _note_directives(stack: Stack, service: HostService, text: str, *, is_backup: bool = False) -> None:
+    for key in _other_directives(service.unit):
+        is_harmless = is_backup and _is_harmless_in_backup(key, " ".join(service.unit.all(key)))
+        risk = "" if is_harmless else _hidden_risk(service, key, text)
+        lab = _OBEYED if _IMITATED.fullmatch(key) else _PARTLY_HONOURED.get(key, _IGNORED)
+        if risk:
+            lab += f", and so cannot show {risk}"
         for entry in service.unit.directives[key]:
-            stack.differ(
-                service.host.source(entry.path).file,
-                key,
-                "the lab's service manager ignores it",
-                line=entry.line,
-                decisive=_can_matter(service, key, text),
-            )
+            stack.differ(service.host.source(entry.path).file, key, lab, line=entry.line, decisive=bool(risk))
 
 
-def _can_matter(service: HostService, key: str, text: str) -> bool:
-    """Return whether a directive can affect a failover. `text` is the content of all files that the service reads."""
-    value = service.unit.get(key).lower()
+def _is_harmless_in_backup(key: str, value: str) -> bool:
+    if key == "RestrictAddressFamilies":
+        return "~" not in value and {"AF_UNIX", "AF_INET"} <= set(value.split())
+    return (key, value) == ("SystemCallFilter", "@system-service") or bool(_HARMLESS_IN_BACKUP.fullmatch(key))
+
+
+def _hidden_risk(service: HostService, key: str, text: str) -> str:
+    """Return the failure that the lab may hide by not obeying all of a directive, or "".
+
+    Args:
+        text: The content of all files that the service reads.
+    """
+    value, name = service.unit.get(key).lower(), f"{service.unit.name}.service"
     if key == "AmbientCapabilities":
-        return not set(" ".join(service.unit.all(key)).upper().split()) <= _NEEDLESS_CAPABILITIES
+        is_needless = set(" ".join(service.unit.all(key)).upper().split()) <= _NEEDLESS_CAPABILITIES
+        return "" if is_needless else f"what {name} does with those capabilities"
     if re.fullmatch(r"Memory(Max|High|Limit)", key):
-        return value != "infinity"
-    if not _SANDBOX.fullmatch(key):
-        return not _HARMLESS.fullmatch(key)
+        return "" if value == "infinity" else f"that {name} stalls or is killed at that limit"
+    if key == "DevicePolicy":
+        return f"that {name} cannot open /dev/null and the like" if value == "strict" else ""
+    if key != "NoNewPrivileges" and not _IMPLY_NO_PRIVILEGES.fullmatch(key):
+        return (
+            ""
+            if _HARMLESS.fullmatch(key) or _IMITATED.fullmatch(key)
+            else f"a failure that it causes in {name}"
+        )
     if value in ("no", "false", "off", "0"):
-        return False
-    if not service.program or (key, value) == ("ProtectSystem", "strict"):
-        return True
-    if _HIDES_DEVICES.fullmatch(key) and _uses_watchdog(service, text):
-        return True
-    return any(re.fullmatch(keys, key) and re.search(use, text) for keys, use in _BLOCKED.items())
+        return ""
+    if key == "ProtectClock" and _uses_watchdog(service, text):
+        return f"that it hides the watchdog from {name}"
+    blocked = _GAINS_PRIVILEGES_UNSEEN if key == "NoNewPrivileges" else _NEEDS_PRIVILEGES
+    call = blocked.search(text)
+    return f"that it keeps {call[1]} from working in {name}" if call else ""
 
 
 def _uses_watchdog(service: HostService, text: str) -> bool:

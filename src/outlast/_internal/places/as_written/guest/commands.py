@@ -15,7 +15,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final, NoReturn
 
-from outlast._internal.deployment.formats.units import STOPPED, listed_units
+from outlast._internal.deployment.formats.units import STOPPED, UNIT_DIRECTORIES, listed_units
 from outlast._internal.places.as_written.guest import processes
 from outlast._internal.places.as_written.guest.journal import UNSUPPORTED, log, script_watch
 from outlast._internal.places.as_written.guest.manager import ServiceManager
@@ -58,6 +58,11 @@ async def carry_out(manager: ServiceManager, argv: list[str], caller: Launch) ->
         match name:
             case "enter":
                 return await _enter(manager, arguments, caller)
+            case "sudo" | "su" if caller.user != "root" and not caller.sandbox.may_gain_privileges:
+                refusal = f"{name}: cannot become root, because the service has NoNewPrivileges"
+                os.write(caller.streams[2], f"{refusal}\n".encode())
+                script_watch().note_output(refusal)
+                return 1
             case "sudo":
                 return await _sudo(arguments, caller)
             case "su" | "runuser":
@@ -102,6 +107,11 @@ async def _enter(manager: ServiceManager, arguments: list[str], caller: Launch) 
         case ["-u", _, "--", "outlast-install", *waiting]:
             stopped = listed_units(Path(STOPPED).read_text()) if Path(STOPPED).exists() else []
             return int(not await manager.start(manager.enabled(), without=[*waiting, *stopped]))
+        case ["-u", _, "--", "outlast-start-timers"]:
+            manager.start_timers(None)
+            return 0
+        case ["-u", _, "--", "outlast-run-service", unit] if service := manager.find(unit):
+            return await manager.run_once(service, caller.streams[1])
         case ["-u", _, "--", "outlast-hold", unit] if service := manager.find(unit):
             service.is_held = True
             return 0
@@ -181,7 +191,30 @@ async def _systemctl(manager: ServiceManager, arguments: list[str], caller: Laun
     return max(status for status, _ in results), "".join(f"{text}\n" for _, text in results if text)
 
 
+def _control_timer(manager: ServiceManager, verb: str, name: str) -> tuple[int, str]:
+    timer = manager.timers.get(name.removesuffix(".timer"))
+    if verb in ("start", "stop", "restart") and timer is None and _has_unit_file(name):
+        return 0, ""  # it would not fire within a run
+    if timer is None:
+        raise getopt.GetoptError(f"{verb} {name}")
+    if verb in ("is-active", "status"):
+        return (0, "active") if timer.is_active else (3, "inactive")
+    if verb not in ("start", "stop", "restart"):
+        raise getopt.GetoptError(f"{verb} {name}")
+    if verb != "start":
+        timer.stop()
+    if verb != "stop":
+        timer.start(manager.booted_at_s)
+    return 0, ""
+
+
+def _has_unit_file(name: str) -> bool:
+    return any(Path(directory, name).exists() for directory in UNIT_DIRECTORIES)
+
+
 async def _control(manager: ServiceManager, verb: str, name: str, caller: Launch) -> tuple[int, str]:
+    if name.endswith(".timer"):
+        return _control_timer(manager, verb, name)
     if (service := manager.find(name)) is None:
         return 5, f"Unit {name}.service not found."
     name, worked = service.unit.name, True

@@ -63,7 +63,7 @@ def main() -> None:
 
 
 async def _serve(settings: InitSettings) -> None:
-    loop, manager = asyncio.get_running_loop(), ServiceManager()
+    loop = asyncio.get_running_loop()
     loop.add_signal_handler(signal.SIGCHLD, processes.reap)
     for directory in ("/run/outlast", MARKS, *settings["directories"]):
         with contextlib.suppress(OSError):  # a program that needs the directory reports the error
@@ -71,6 +71,7 @@ async def _serve(settings: InitSettings) -> None:
     for path, target in settings["links"].items():
         with contextlib.suppress(OSError):
             Path(path).symlink_to(target)
+    manager = ServiceManager()
     if _WATCHDOG.exists():
         _serve_watchdog()
     if settings["port"]:
@@ -95,6 +96,8 @@ async def _start_services(manager: ServiceManager, *, is_installed: bool) -> Non
     by_hand = listed_units(Path(BY_HAND).read_text()) if Path(BY_HAND).exists() else ()
     for name in by_hand:
         journal.log("systemd", f"{name}.service is not enabled")
+    if is_installed:
+        manager.start_timers(manager.booted_at_s)
     await manager.start(["ssh", *(manager.enabled() if is_installed else ())], without=by_hand)
     with contextlib.suppress(OSError):
         Path("/", BOOTED).touch()
@@ -123,9 +126,9 @@ async def _answer(manager: ServiceManager, connection: socket.socket) -> None:
             opened.callback(os.close, stream)
         request = ast.literal_eval(message.decode())
         pid, _, _ = struct.unpack("3i", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
-        caller = processes.Launch(
-            streams, "root", request["cwd"], request["env"], processes.mark_of(pid), processes.callers_of(pid)
-        )
+        mark, callers = processes.mark_of(pid), processes.callers_of(pid)
+        user, sandbox = manager.origin_of(mark, callers)
+        caller = processes.Launch(streams, user, request["cwd"], request["env"], mark, callers, sandbox)
         job = asyncio.create_task(commands.carry_out(manager, request["argv"], caller))
         both = (job, asyncio.create_task(_readable(connection)))
         for unfinished in (await asyncio.wait(both, return_when=asyncio.FIRST_COMPLETED))[1]:

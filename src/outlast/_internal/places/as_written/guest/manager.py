@@ -1,4 +1,4 @@
-"""A small stand-in for systemd: starts, stops and restarts services according to their unit files.
+"""A small stand-in for systemd: starts, stops and restarts services and timers according to their unit files.
 
 Real systemd needs a writable cgroup and several user IDs, and the sandbox has neither. A replacement that switches
 users with setuid needs those IDs too. ``unit_differences.py`` reports directives that this manager ignores.
@@ -17,6 +17,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from outlast._internal.deployment.formats.unit_sandbox import own_directories, path_rules
 from outlast._internal.deployment.formats.units import (
     UNIT_DIRECTORIES,
     Unit,
@@ -27,7 +28,16 @@ from outlast._internal.deployment.formats.units import (
 )
 from outlast._internal.places.as_written.guest import processes
 from outlast._internal.places.as_written.guest.conditions import unmet_condition
-from outlast._internal.places.as_written.guest.journal import FAILED, datagrams, log, output_of, unit_log
+from outlast._internal.places.as_written.guest.journal import (
+    FAILED,
+    UNSUPPORTED,
+    datagrams,
+    log,
+    output_of,
+    unit_log,
+)
+from outlast._internal.places.as_written.guest.timers import TIMERS, TimerUnit, planned_in
+from outlast._internal.places.as_written.guest.unit_mounts import UnitMounts
 
 TIMEOUT_S: Final = 90.0
 POLL_S: Final = 0.05
@@ -39,7 +49,8 @@ _RESTARTS_AFTER: Final = {
     "on-abnormal": ("signal", "timeout"),
     "on-abort": ("signal",),
 }
-_DIRECTORIES: Final = {"RuntimeDirectory": "/run", "StateDirectory": "/var/lib", "LogsDirectory": "/var/log"}
+_SKIPPING_STATUSES: Final = range(1, 255)
+"""The exit statuses with which ``ExecCondition`` skips a service without failing it."""
 
 
 def _read(path: str) -> str:
@@ -93,11 +104,19 @@ class UnitSupervisor:
     Attributes:
         state: The service's state, as ``systemctl is-active`` prints it.
         is_held: Whether a fault has turned off automatic restarts until the next explicit start.
+        status: The exit status of the last run.
+        output: A file descriptor that takes the service's output instead of its log, or None.
     """
 
     def __init__(self, unit: Unit, mark: int) -> None:
         self.unit, self.state, self.pid, self.is_held = unit, "inactive", 0, False
         self.mark, self._log = mark, unit_log(unit)
+        self.started_at_s: float | None = None
+        self.ended_at_s: float | None = None
+        self.status = 0
+        self.output: int | None = None
+        self.sandbox = processes.UnitSandbox()
+        self._mounts: list[UnitMounts] = []
         self._task: asyncio.Task[None] | None = None
         self._started: asyncio.Future[bool] = asyncio.Future()
         self._ready = asyncio.Event()
@@ -112,7 +131,7 @@ class UnitSupervisor:
             if self._task is None or self._task.done():
                 for kind in ("Condition", "Assert"):
                     if unmet := unmet_condition(self.unit, kind):
-                        log(
+                        self._report(
                             self._log,
                             f"ERROR: {self.unit.name}.service is skipped, because {unmet} is not met",
                         )
@@ -127,6 +146,7 @@ class UnitSupervisor:
             if self._task is not None and self._task.cancel():
                 await asyncio.wait({self._task})
                 await self._shut_down()
+                self._finish(self.status)
                 self._enter("inactive")
         return True
 
@@ -141,6 +161,12 @@ class UnitSupervisor:
     def environment(self) -> dict[str, str]:
         """Return the environment variables that the service's unit sets."""
         return self.unit.environment(_read)
+
+    def _report(self, name: str, text: str) -> None:
+        """Add a message of the service manager to a log, and to `output`."""
+        log(name, text)
+        if self.output is not None:
+            os.write(self.output, f"{text}\n".encode())
 
     def _notified(self) -> None:
         if b"READY=1" in self._notices.recv(4096):
@@ -159,9 +185,17 @@ class UnitSupervisor:
         unit, starts = self.unit, []
         interval_s = unit.seconds("StartLimitInterval", "StartLimitIntervalSec", default=10)
         while True:
-            starts.append(time.monotonic())
+            self.started_at_s = time.monotonic()
+            starts.append(self.started_at_s)
             self.state = "activating"
             try:
+                self._prepare()
+                if await self._is_skipped():
+                    self._finish(0)
+                    if not self._started.done():
+                        self._started.set_result(True)
+                    self._enter("inactive", " (skipped)")
+                    return
                 status = await self._serve()
             except _ExitedError as error:
                 status = error.status
@@ -170,11 +204,13 @@ class UnitSupervisor:
             is_clean = status in _CLEAN or unit.lists_status("SuccessExitStatus", status)
             if status is None:
                 ending = "timeout"
+                self._report("systemd", f"{unit.name}.service timed out")
             elif is_clean:
                 ending = "clean"
             else:
                 ending = "signal" if status < 0 else "status"
             await self._shut_down()
+            self._finish(0 if is_clean else abs(status or 1))
             self._enter("inactive" if is_clean else "failed", f" ({ending} {abs(status or 0)})")
             delay_s = unit.seconds("RestartSec", default=0.1)
             recent = sum(time.monotonic() + delay_s - start < interval_s for start in starts)
@@ -187,12 +223,43 @@ class UnitSupervisor:
                 return
             await asyncio.sleep(delay_s)
 
+    def _prepare(self) -> None:
+        """Create the service's directories and its sandbox."""
+        unit, root = self.unit, None
+        for path in own_directories(unit):
+            Path(path).mkdir(parents=True, exist_ok=True)
+        if path_rules(unit):
+            try:
+                self._mounts.append(UnitMounts(unit))
+                root = self._mounts[-1].root
+            except OSError as error:
+                log(UNSUPPORTED, f"{unit.name}.service in its sandbox: {error}")
+        self.sandbox = processes.UnitSandbox(
+            root,
+            has_network=not unit.is_on("PrivateNetwork"),
+            may_gain_privileges=not unit.is_on("NoNewPrivileges"),
+        )
+
+    def _finish(self, status: int) -> None:
+        """Note the end of a run. Its sandbox stays for as long as a process, such as Patroni's server, is left."""
+        self.status, self.ended_at_s = status, time.monotonic()
+        if self._mounts and not processes.marked(self.mark):
+            self.sandbox = processes.UnitSandbox()
+            while self._mounts:
+                self._mounts.pop().close()
+
+    async def _is_skipped(self) -> bool:
+        try:
+            await self._run("ExecCondition")
+        except _ExitedError as error:
+            if error.status not in _SKIPPING_STATUSES:
+                raise
+            return True
+        return False
+
     async def _serve(self) -> int:
         """Run the service once, from its start to its exit, and return its exit status."""
         unit, kind = self.unit, self.unit.get("Type", "simple")
-        for key, parent in _DIRECTORIES.items():
-            for name in " ".join(unit.all(key)).split():
-                Path(parent, name).mkdir(parents=True, exist_ok=True)
         timeout_s = unit.seconds(
             "TimeoutSec", "TimeoutStartSec", default=0 if kind == "oneshot" else TIMEOUT_S
         )
@@ -232,20 +299,28 @@ class UnitSupervisor:
         env = self.environment() | ({"MAINPID": str(self.pid)} if self.pid else {})
         if unit.get("Type").startswith("notify"):
             env["NOTIFY_SOCKET"] = self._notices.getsockname()
-        prefix, argv = command(line, env)
-        as_root = (
-            "+" in prefix or "!" in prefix or (key != "ExecStart" and unit.is_on("PermissionsStartOnly"))
-        )
-        output, cwd = output_of(self._log), unit.get("WorkingDirectory", "/").lstrip("-")
+        login = processes.login_variables(unit.get("User"))
+        prefix, argv = command(line, {"PATH": os.environ["PATH"], **login, **env})
+        is_exempt = "+" in prefix or (key != "ExecStart" and unit.is_on("PermissionsStartOnly"))
+        user = "root" if is_exempt or "!" in prefix else unit.get("User", "root")
+        output = output_of(self._log) if self.output is None else self.output
+        sandbox = processes.UnitSandbox() if is_exempt else self.sandbox
         return argv, processes.Launch(
-            (0, output, output), "root" if as_root else unit.get("User", "root"), cwd, env, self.mark
+            (0, output, output), user, self._directory(), env, self.mark, sandbox=sandbox
         )
+
+    def _directory(self) -> str:
+        stated = self.unit.get("WorkingDirectory", "/")
+        is_optional = stated.startswith("-/")
+        return "/" if is_optional and not Path(stated[1:]).is_dir() else stated.lstrip("-")
 
     async def _run(self, key: str) -> None:
         for directive in self.unit.directives.get(key, ()):
             status = await processes.run(*self._launch(key, directive.value))
             if status and "-" not in command(directive.value, {})[0]:
-                log("systemd", f"{key}= at {directive.path}:{directive.line} failed with status {status}")
+                self._report(
+                    "systemd", f"{key}= at {directive.path}:{directive.line} failed with status {status}"
+                )
                 raise _ExitedError(status)
 
     async def _shut_down(self) -> None:
@@ -282,6 +357,40 @@ class ServiceManager:
         self._services: dict[str, UnitSupervisor] = {}
         self._shutdown: asyncio.Task[None] | None = None
         self.power_off: asyncio.Task[None] | None = None
+        self.booted_at_s = time.monotonic()
+        self.timers = {
+            plan["name"]: TimerUnit(plan, service, partial(self.start, [plan["service"]]))
+            for plan in planned_in(_read(TIMERS))
+            if (service := self.find(plan["service"]))
+        }
+
+    def start_timers(self, booted_at_s: float | None) -> None:
+        """Start the enabled timers. Without `booted_at_s`, they behave as if they had been active for long."""
+        for timer in self.timers.values():
+            if timer.plan["is_enabled"]:
+                timer.start(booted_at_s)
+
+    def origin_of(self, mark: int, callers: Iterable[int]) -> tuple[str, processes.UnitSandbox]:
+        """Return the user and the sandbox of a process, given its unit's number and its ancestors."""
+        if launch := processes.launch_of(callers):
+            return launch.user, launch.sandbox
+        for service in self._services.values():
+            if service.mark == mark:
+                return service.unit.get("User", "root"), service.sandbox
+        return "root", processes.UnitSandbox()
+
+    async def run_once(self, service: UnitSupervisor, output: int) -> int:
+        """Start a service as its timer would, and return the exit status of its first run."""
+        earlier_end_s = service.ended_at_s
+        service.output = output
+        try:
+            has_started = await self.start([service.unit.name])
+            while service.ended_at_s == earlier_end_s and service.state not in ("inactive", "failed"):  # noqa: ASYNC110
+                await asyncio.sleep(POLL_S)
+            return int(not has_started) if service.ended_at_s == earlier_end_s else service.status
+        finally:
+            service.output = None
+            await service.stop()
 
     def enabled(self) -> list[str]:
         """Return the services that start at boot."""
@@ -349,8 +458,13 @@ class ServiceManager:
         return names
 
     def failed(self) -> list[str]:
-        """Return the services in the state ``failed``."""
-        return [name for name, service in self._services.items() if service.state == "failed"]
+        """Return the services in the state ``failed``, except those that wait for their timer."""
+        timed = {timer.plan["service"] for timer in self.timers.values()}
+        return [
+            name
+            for name, service in self._services.items()
+            if service.state == "failed" and name not in timed
+        ]
 
     async def start_enabled(self, without: Collection[str]) -> None:
         """Start the enabled services, except the units in `without`.
@@ -368,6 +482,7 @@ class ServiceManager:
         if self._shutdown and not self.power_off:
             self._shutdown.cancel()
             self._shutdown, done = None, []
+            self.start_timers(time.monotonic())
         await self.start(["ssh", *self.enabled()], without=[*without, *done])
 
     async def shut_down(self, kept: Collection[str] = ()) -> bool:
@@ -375,6 +490,8 @@ class ServiceManager:
 
         The shutdown continues even if the caller is cancelled.
         """
+        for timer in self.timers.values():
+            timer.stop()
         if self._shutdown is None or self._shutdown.done():
             self._shutdown = asyncio.create_task(self._stop_all(kept))
         (shutdown,), _ = await asyncio.wait({self._shutdown})

@@ -27,13 +27,27 @@ _MARK: Final = 10
 
 Linux ignores this limit, and children inherit it, so it groups a unit's processes as a cgroup would.
 """
+_LOOPBACK: Final = 1
 _CHECK_THEIR_USER: Final = ("pgbouncer", "pg_ctlcluster")
 """Programs that are started as postgres instead of root.
 
 If started as root, they would call setuid themselves, and then notice that it has no effect in the sandbox.
 """
 _exits: dict[int, asyncio.Future[int]] = {}
-_callers: dict[int, tuple[int, ...]] = {}
+_launches: dict[int, Launch] = {}
+
+
+@dataclass(frozen=True, slots=True)
+class UnitSandbox:
+    """The limits that a unit puts on its processes. They also hold for what those run through sudo.
+
+    Attributes:
+        root: A file descriptor of the root directory that they see, or None for the host's own.
+    """
+
+    root: int | None = None
+    has_network: bool = True
+    may_gain_privileges: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,13 +66,14 @@ class Launch:
     env: Mapping[str, str] = field(default_factory=dict)
     mark: int = 0
     callers: tuple[int, ...] = ()
+    sandbox: UnitSandbox = UnitSandbox()
 
 
 def spawn(argv: Sequence[str], launch: Launch) -> int:
     """Start a program in a new session, and return its PID. The child exits with 127 if the program cannot run."""
     if pid := os.fork():
         _exits[pid] = asyncio.get_running_loop().create_future()
-        _callers[pid] = launch.callers
+        _launches[pid] = launch
         return pid
     try:
         for place, stream in enumerate(launch.streams):
@@ -78,14 +93,35 @@ def _become(argv: Sequence[str], launch: Launch) -> None:
         signal.signal(number, signal.SIG_DFL)
     resource.setrlimit(_MARK, (launch.mark, resource.getrlimit(_MARK)[1]))
     defaults = _thrifty_etcd() if Path(argv[0]).name == "etcd" else {}
-    if user.pw_uid:
+    if user.pw_uid or not launch.sandbox.has_network:
         syscalls.become_unprivileged(user.pw_uid)
+    _enter_sandbox(launch.sandbox)
     if user.pw_name == SSH_USER:
         syscalls.unshare(syscalls.CLONE_NEWNS)
         syscalls.mount("/etc/outlast/ssh-passwd", "/etc/passwd", None, syscalls.MS_BIND)
     os.chdir(user.pw_dir if launch.cwd == "~" else launch.cwd)
-    login = {"HOME": user.pw_dir, "USER": user.pw_name, "LOGNAME": user.pw_name, "SHELL": user.pw_shell}
-    os.execvpe(argv[0], list(argv), {**defaults, **os.environ, **login, **launch.env})
+    os.execvpe(argv[0], list(argv), {**defaults, **os.environ, **login_variables(user.pw_name), **launch.env})
+
+
+def login_variables(name: str) -> dict[str, str]:
+    """Return the variables that describe a user, or {} if the host has no such user."""
+    try:
+        user = pwd.getpwnam(name)
+    except KeyError:
+        return {}
+    return {"HOME": user.pw_dir, "USER": user.pw_name, "LOGNAME": user.pw_name, "SHELL": user.pw_shell}
+
+
+def _enter_sandbox(sandbox: UnitSandbox) -> None:
+    if not sandbox.has_network:
+        from outlast._internal.lab.net.rtnetlink import RtNetlink  # few units need it
+
+        syscalls.unshare(syscalls.CLONE_NEWNET)
+        with RtNetlink() as network:
+            network.switch(_LOOPBACK, up=True)
+    if sandbox.root is not None:
+        os.fchdir(sandbox.root)
+        os.chroot(".")
 
 
 def _thrifty_etcd() -> dict[str, str]:
@@ -121,7 +157,7 @@ def reap() -> None:
     """Collect every process that has exited."""
     with contextlib.suppress(ChildProcessError):
         while (exited := os.waitpid(-1, os.WNOHANG))[0]:
-            _callers.pop(exited[0], None)
+            _launches.pop(exited[0], None)
             if waiting := _exits.pop(exited[0], None):
                 waiting.set_result(os.waitstatus_to_exitcode(exited[1]))
 
@@ -131,9 +167,14 @@ def callers_of(pid: int) -> tuple[int, ...]:
     ancestors = []
     with contextlib.suppress(OSError):
         while pid > 1:
-            ancestors += [pid, *_callers.get(pid, ())]
+            ancestors += [pid, *(_launches[pid].callers if pid in _launches else ())]
             pid = int(Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()[1])
     return tuple(ancestors)
+
+
+def launch_of(callers: Iterable[int]) -> Launch | None:
+    """Return how the nearest of a process's ancestors was started, or None for a daemon that has left them."""
+    return next((_launches[pid] for pid in callers if pid in _launches), None)
 
 
 def mark_of(pid: int) -> int:

@@ -6,15 +6,15 @@ import posixpath
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
-from shlex import quote
 from typing import Final
 
-from outlast._internal.deployment.collect.backup_jobs import takes_backup
+from outlast._internal.deployment.collect.backup_jobs import appended_logs, takes_backup
 from outlast._internal.deployment.commands import code_of
-from outlast._internal.deployment.formats.units import load_unit
-from outlast._internal.deployment.hosts import COLLECTED_PRESET, StackHost
-from outlast._internal.deployment.loose.files import PRESET
+from outlast._internal.deployment.formats.units import Unit, command, load_unit
+from outlast._internal.deployment.hosts import IGNORED_JOBS, Stack, StackHost
 from outlast._internal.deployment.red_hat import red_hat_hosts
+from outlast._internal.deployment.timers import HostTimer, timers_of
+from outlast._internal.places.as_written.production.cron_jobs import CronJob, cron_jobs
 
 PGBACKREST: Final = "pgBackRest"
 BASEBACKUP: Final = "pg_basebackup"
@@ -27,16 +27,16 @@ _OTHER_TOOLS: Final = {
     "pgmoneta": r"pgmoneta",
     "PGHoard": r"pghoard",
 }
-_SYSTEM_TABLE: Final = re.compile(r"/etc/crontab|/etc/cron\.d/[\w.-]*\w")
-_USERS_TABLE: Final = re.compile(r"/var/spool/cron/(?:crontabs/)?([\w-]+)")
-_CRON_SCRIPT: Final = re.compile(r"/etc/cron\.(hourly|daily|weekly|monthly)/[^/]+")
-_CRON_LINE: Final = re.compile(r"\s*(?:@\w+|[\d*]\S*(?:\s+\S+){4})\s+(.*)")
-_CRON_VARIABLE: Final = re.compile(r"""\s*(?!PATH\b|SHELL\b)(\w+)\s*=\s*(["']?)(.*)\2\s*""")
-_STATED_PATH: Final = re.compile(r"""\s*PATH\s*=\s*["']?([^"'\s]*)""")
-_CRON_PATH: Final = "/usr/bin:/bin"
-"""The PATH of a job in Debian 12's cron and in cronie. Some other crons have a longer one."""
 _LOCAL_DIRECTORIES: Final = ("/usr/local/bin", "/usr/local/sbin", "/usr/sbin")
-"""The other directories on the PATH of a lab's host."""
+_SYSTEMD_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin"
+_SERVER_TOOLS: Final = ("pg_ctl", "pg_controldata", "pg_verifybackup", "pg_waldump", "pg_checksums")
+"""Programs that a lab has in /usr/bin, but that the packages keep in PostgreSQL's own directory."""
+_CLIENT_TOOLS: Final = ("pg_basebackup", "psql")
+"""Programs that the packages link into /usr/bin, and that a lab also has in /usr/local/bin."""
+_POSTGRES_DIRECTORY: Final = re.compile(r"(postgres|pgsql)[^:]*/bin")
+_SETS_PATH: Final = re.compile(r"\bPATH=|profile|bashrc|\b(ba)?sh +-\w*l|\bsu +-|\bsudo ")
+_TESTS_DATE: Final = re.compile(r"""(\[|\btest) +"?(\$\(|`)\S*date +['"]?\+""")
+_SLEEPS_LONG: Final = re.compile(r"\bsleep +[^;&|]*(\d{3}|\d[mh]\b)")
 _CUT_COMMAND: Final = "cron ends a command at the first %, so write \\%"
 
 
@@ -46,11 +46,11 @@ class BackupJob:
 
     Attributes:
         place: Where it is scheduled, for reports.
-        script: The shell code that runs it. It may hold secrets.
-        unit: The service whose environment it needs, or "".
+        script: The code for bash that runs a job of cron, or "". It may hold secrets.
+        unit: The service that a timer starts, or "".
         code: The command, with the scripts that it calls.
         remark: A clause that may explain a failure, or "".
-        doubt: Why the job may fail on the user's host even if it works in a lab, or "".
+        doubt: Why the user's host may never run the job as a lab would, or "". A lab does not run such a job.
     """
 
     host: str
@@ -98,83 +98,120 @@ def _is_named(name: str, code: str) -> bool:
     return bool(re.search(rf"(?<![\w.-]){re.escape(name)}(?![\w./-])", code))
 
 
-def backup_jobs(host: StackHost) -> list[BackupJob]:
-    """Return a host's jobs, those for full backups first."""
+def backup_jobs(stack: Stack) -> list[BackupJob]:
+    """Return each host's jobs. First come those without a doubt, and among them those for full backups."""
+    red_hat = red_hat_hosts(stack.hosts)
     jobs = []
-    for path in sorted(host.files):
-        for job in _jobs_in(host, path):
-            if job.tool:
-                jobs.append(replace(job, doubt=job.doubt or _unscheduled(host, path)))
-    return sorted(jobs, key=lambda job: (bool(job.doubt), "full" not in job.script))
+    for host in stack.hosts:
+        own = [job for job in _jobs_of(host, is_debian=host.name not in red_hat) if job.tool]
+        jobs += sorted(own, key=lambda job: (bool(job.doubt), "full" not in job.code.partition("\n")[0]))
+    return jobs
 
 
-def _unscheduled(host: StackHost, path: str) -> str:
-    """Return a clause if the scheduler may never run the job in a file, or ""."""
-    name = posixpath.basename(path)
-    if path.startswith("/etc/cron") and "." in name and not red_hat_hosts([host]):
-        return "Debian's cron ignores a file with a dot in its name. Rename it"
-    if not path.endswith(".timer"):
-        return ""
-    # A collection has only the enabled timers, and loose files do not say what is enabled.
-    if COLLECTED_PRESET in host.files or PRESET in host.files:
-        return ""
-    presets = "\n".join(map(host.text, host.matching("/etc/systemd/system-preset/*.preset")))
-    timer = re.escape(name).replace(r"@\.", r"@\S*\.")
-    if re.search(rf"(?m)^\s*enable\s+{timer}\b", presets) or host.matching(f"*.wants/{name}"):
-        return ""
-    return f"nothing enables {name}. If your hosts do, add 'enable {name}' to the host's preset"
+def _jobs_of(host: StackHost, *, is_debian: bool) -> Iterator[BackupJob]:
+    for job in cron_jobs(host, is_debian=is_debian):
+        yield _as_observed(host, job.path, _of_cron(host, job))
+    for timer in timers_of(host):
+        if timer.service:
+            yield _as_observed(host, timer.path, _of_timer(timer, timer.service))
 
 
-def _jobs_in(host: StackHost, path: str) -> Iterator[BackupJob]:
-    place = host.source(path).file
-    if _SYSTEM_TABLE.fullmatch(path):
-        yield from _cron_jobs(host, path, "")
-    elif owner := _USERS_TABLE.fullmatch(path):
-        yield from _cron_jobs(host, path, owner[1])
-    elif _CRON_SCRIPT.fullmatch(path):
-        yield BackupJob(host.name, place, "root", quote(path), "", with_scripts(host, path))
-    elif path.endswith(".timer"):
-        stated = re.findall(r"(?m)^Unit=(\S+)\.service", host.text(path))
-        name = next(iter(stated), posixpath.basename(path).removesuffix(".timer"))
-        if unit := load_unit(name, host.files, host.text, host.name):
-            script = " &&\n".join(
-                command.lstrip("+!@:-") for command in unit.all("ExecStartPre", "ExecStart")
+def _as_observed(host: StackHost, path: str, job: BackupJob) -> BackupJob:
+    """Add the reason why the host ignores a job's file, if ``outlast collect`` has found one."""
+    for line in host.text(IGNORED_JOBS).splitlines():
+        listed, _, reason = line.partition(": ")
+        if listed == path:
+            return replace(job, doubt=f"{reason} on {host.name}")
+    return job
+
+
+def _of_cron(host: StackHost, job: CronJob) -> BackupJob:
+    file = host.source(job.path).file
+    place = f"{file}:{job.line}" if job.line else file
+    code = with_scripts(host, job.text)
+    if job.stdin and not takes_backup(code):  # the backup may follow the %
+        code = with_scripts(host, f"{job.text} {' '.join(job.stdin.splitlines())}")
+    doubt = job.obstacle or _off_path(host, code, job.variables["PATH"]) or _log_doubt(host, job)
+    doubt = doubt or _timing_doubt(job.text)
+    remark = _CUT_COMMAND if job.stdin else ""
+    if job.text.endswith("\r"):
+        remark = "the line ends with a carriage return, which cron passes on"
+    return BackupJob(host.name, place, job.user, job.script, "", code, remark, doubt)
+
+
+def _timing_doubt(text: str) -> str:
+    """Return a clause if a sound job may take no backup at the moment when a lab runs it, or ""."""
+    if _TESTS_DATE.search(text):
+        return "it takes a backup only on some days, and the lab cannot choose the day"
+    return "it sleeps for longer than the lab waits" if _SLEEPS_LONG.search(text) else ""
+
+
+def _log_doubt(host: StackHost, job: CronJob) -> str:
+    """Return a clause if a job needs a file that only root could create, which a lab lets anyone do, or ""."""
+    for path in appended_logs(job.text):
+        if job.user != "root" and path not in host.files:
+            return (
+                f"{job.user} cannot create {path}, and the shell then runs nothing. "
+                f"If your hosts have that file, add the empty file HOST{path}"
             )
-            yield BackupJob(
-                host.name, place, unit.get("User", "root"), script, name, with_scripts(host, script)
-            )
+    return ""
 
 
-def _cron_jobs(host: StackHost, path: str, owner: str) -> Iterator[BackupJob]:
-    """Yield the jobs of a crontab. Without an `owner`, each line names its user."""
-    exports: list[str] = []
-    search_path = _CRON_PATH
-    for number, line in enumerate(host.text(path).splitlines(), start=1):
-        if stated := _STATED_PATH.match(line):
-            search_path = stated[1]
-        elif variable := _CRON_VARIABLE.fullmatch(line):
-            exports.append(f"export {variable[1]}={quote(variable[3])}")
-        elif scheduled := _CRON_LINE.fullmatch(line):
-            user, *rest = (owner, scheduled[1]) if owner else scheduled[1].split(maxsplit=1) or [""]
-            # For cron, the command ends at the first % that is not escaped.
-            command, *cut_off = re.split(r"(?<!\\)%", "".join(rest))
-            command = command.replace("\\%", "%")
-            place = f"{host.source(path).file}:{number}"
-            script = "\n".join([*exports, command])
-            code, remark = with_scripts(host, command), _CUT_COMMAND if cut_off else ""
-            yield BackupJob(
-                host.name, place, user, script, "", code, remark, _off_path(host, code, search_path)
-            )
+def _of_timer(timer: HostTimer, service: Unit) -> BackupJob:
+    host, variables = timer.host, service.environment(timer.host.text)
+    misplaced = [line.value for key, line in service.misplaced if key == "ExecStart"]
+    commands = [" ".join(command(line, variables)[1]) for line in (*timer.commands, *misplaced)]
+    code = with_scripts(host, "; ".join(commands))
+    doubt = (
+        timer.enabling_obstacle()
+        or timer.obstacle()
+        or _service_doubt(host, service)
+        or _off_path(host, code, variables.get("PATH", _SYSTEMD_PATH))
+    )
+    place = host.source(timer.path).file
+    return BackupJob(host.name, place, service.get("User", "root"), "", service.name, code, doubt=doubt)
+
+
+def _service_doubt(host: StackHost, service: Unit) -> str:
+    name = f"{service.name}.service"
+    if service.is_on("RemainAfterExit"):
+        return f"RemainAfterExit keeps {name} active, so the timer starts it only once"
+    for required in service.related("Requires", "BindsTo", "Requisite"):
+        if load_unit(required, host.files, host.text, host.name) is None:
+            return f"{name} requires {required}.service, which your files lack"
+    for path in service.all("EnvironmentFile"):
+        if not path.startswith("-") and not host.matching(path):
+            return f"{name} does not start without {path}, which your files lack"
+    return ""
 
 
 def _off_path(host: StackHost, code: str, search_path: str) -> str:
-    """Return a clause if a job calls one of the user's programs by a name that cron may not find, or ""."""
-    if re.search(r"\bPATH=|profile|\b(ba)?sh +-\w*l|\bsu +-|\bsudo ", code):
+    """Return a clause if a job calls a program by a name that the lab finds, but the host may not, or ""."""
+    if _SETS_PATH.search(code):
         return ""
-    for path in sorted(host.files):
-        directory, name = posixpath.split(path)
-        is_off_path = directory in _LOCAL_DIRECTORIES and directory not in search_path.split(":")
-        is_called = re.search(rf"(?m)(^|[|;&(]|\b(nice|exec|then|do) )\s*{re.escape(name)}(?![\w./=-])", code)
-        if is_off_path and is_called and host.files[path].origin:
-            return f"it calls {name}, but cron's PATH may lack {directory}. Write the full path"
+    searched = {re.sub(r"^(?=/s?bin)", "/usr", directory.rstrip("/")) for directory in search_path.split(":")}
+    for name, directory in _program_directories(host, search_path).items():
+        is_called = re.search(
+            rf"(?m)(^|[|;&(]|\b(nice|exec|if|then|do) )\s*{re.escape(name)}(?![\w./=-])", code
+        )
+        if is_called and directory not in searched:
+            literal = " (nothing expands $PATH there)" if "$" in search_path else ""
+            return f"it calls {name}, but its PATH may lack {directory}{literal}. Write the full path"
     return ""
+
+
+def _program_directories(host: StackHost, search_path: str) -> dict[str, str]:
+    """Return where the user's host has the programs that a job may call, by name."""
+    directories: dict[str, str] = {}
+    if not _POSTGRES_DIRECTORY.search(search_path):
+        directories |= dict.fromkeys(_SERVER_TOOLS, "PostgreSQL's own directory")
+        directories |= dict.fromkeys(_CLIENT_TOOLS, "/usr/bin")
+    for path in sorted(path for path in host.files if host.origin_of(path)):
+        directory, name = posixpath.split(path)
+        if directory in _LOCAL_DIRECTORIES:
+            directories[name] = directory
+        elif name.endswith(".service"):
+            patroni = re.search(r"(?m)^ExecStart=(/usr/local/bin|/opt/\S+)/patroni\s", host.text(path))
+            if patroni:
+                directories["patronictl"] = patroni[1]
+    return directories

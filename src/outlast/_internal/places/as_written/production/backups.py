@@ -63,7 +63,7 @@ class BackupPlan:
     @classmethod
     def of(cls, stack: Stack) -> BackupPlan:
         nodes = [host for host in stack.hosts if host_facts(host)["port"]]
-        jobs = [job for host in stack.hosts for job in backup_jobs(host)]
+        jobs = backup_jobs(stack)
         command = archive_command(stack, nodes[0])
         archives = any(ServerParameters.of(node).archives for node in Deployment.of(stack).nodes)
         if not archives or not command or stores_nothing(command):

@@ -13,7 +13,8 @@ from outlast._internal.lab.interfaces.recovery import UsedMethod
 from outlast._internal.places.as_written.production.backup_jobs import BackupJob
 from outlast._internal.places.as_written.production.backups import BackupPlan
 from outlast._internal.places.as_written.running.cluster import StackCluster
-from outlast._internal.places.as_written.running.scripts import quoted, try_script
+from outlast._internal.places.as_written.running.scripts import quoted, try_script, try_service
+from outlast._internal.results.history.scripts import NOT_FOUND
 
 BACKUP_S: Final = 180.0
 TOOL_ERROR: Final = re.compile(r"(?s)(ERROR: \[\d+\]|pg_basebackup: error): .*")
@@ -21,9 +22,15 @@ _LACKED_BY_LAB: Final = re.compile(
     r"not found|No such file or directory|Directory nonexistent|resolve|could not translate|unreachable"
 )
 """Matches the errors of a job that may need a program, a path or a host that only the lab lacks."""
+_BUILTIN_OF_BASH: Final = re.compile(r"(?<=\d: )(source|\[\[|declare|let|pushd|shopt|function): not found")
 _NO_JOB: Final = (
     "Your files show no job that takes a base backup, so Outlast took one. An archive alone restores nothing."
 )
+
+
+def _failure_of(job: BackupJob) -> str:
+    remark = job.remark and f" ({job.remark})"
+    return f"your backup job at {job.place} failed{remark}"
 
 
 class BackupTool(ABC):
@@ -39,11 +46,11 @@ class BackupTool(ABC):
         """Run the user's job on each host that has it, until one takes a backup. If none can, use the tool itself."""
         job, failures = await self._run_jobs(primary) if kind == "full" else (None, [])
         if job:
-            doubt = job.doubt and f"your job at {job.place} worked in the lab, but {job.doubt}"
-            return UsedMethod(
-                f"your job at {job.place}", risk=self._storage_risk(), doubt=doubt, is_users_job=True
-            )
-        method = self._in_place_of(failures) if failures else UsedMethod(self.name, risk=_NO_JOB)
+            risk = " ".join(filter(None, [self._storage_risk(), self._idle_job_risk()]))
+            return UsedMethod(f"your job at {job.place}", risk=risk, is_users_job=True)
+        method = UsedMethod(self.name, risk=_NO_JOB)
+        if kind == "full" and self._plan.jobs:
+            method = self._in_place_of(failures, primary)
         await self._begin(primary)
         await self._take_own(primary, kind)
         if not await self._has_new_backup(primary):
@@ -65,26 +72,46 @@ class BackupTool(ABC):
 
     async def _run_jobs(self, primary: str) -> tuple[BackupJob | None, list[tuple[BackupJob, Completed]]]:
         """Return the first job that takes a backup, and the results of those before it."""
-        jobs = {job.host: job for job in reversed(self._plan.jobs)}
         failures: list[tuple[BackupJob, Completed]] = []
-        for job in sorted(jobs.values(), key=lambda job: job.host != primary):
+        for job in self._first_jobs(primary):
+            if job.doubt:
+                continue
             await self._begin(primary)
-            script = f"set +e\n{job.script}"
-            done = await try_script(self._lab, job.host, script, BACKUP_S, user=job.user, unit=job.unit)
+            if job.unit:
+                done = await try_service(self._lab, job.host, job.unit, BACKUP_S)
+            else:
+                done = await try_script(self._lab, job.host, job.script, BACKUP_S, user=job.user)
             if await self._has_new_backup(primary):
                 return job, failures
             failures.append((job, done))
         return None, failures
 
-    def _in_place_of(self, failures: list[tuple[BackupJob, Completed]]) -> UsedMethod:
+    def _first_jobs(self, primary: str = "") -> list[BackupJob]:
+        """Return the best job of each host, that of the primary first."""
+        jobs = {job.host: job for job in reversed(self._plan.jobs)}
+        return sorted(jobs.values(), key=lambda job: (job.host != primary, job.host))
+
+    def _idle_job_risk(self) -> str:
+        """Return a sentence if some host has jobs, but may run none of them, or ""."""
+        for job in self._first_jobs():
+            if job.doubt:
+                return f"On {job.host}, your job at {job.place} may take no backup: {job.doubt}."
+        return ""
+
+    def _in_place_of(self, failures: list[tuple[BackupJob, Completed]], primary: str) -> UsedMethod:
         """Return what the tool's own backup proves after these failures. Raises ClusterError if a job is at fault."""
+        first = self._first_jobs(primary)[0]
+        if first.doubt:  # the jobs of the standbys may be meant to fail
+            return UsedMethod(self.name, doubt=f"your job at {first.place} proves nothing: {first.doubt}")
         for job, done in failures:
             if error := TOOL_ERROR.search(done.stdout + done.stderr):
-                raise ClusterError(f"your backup job at {job.place} failed: {quoted(self._lab, error[0])}")
+                raise ClusterError(f"{_failure_of(job)}: {quoted(self._lab, error[0])}")
         job, done = failures[0]
-        if done.code and not _LACKED_BY_LAB.search(done.stdout + done.stderr):
-            remark = job.remark and f" ({job.remark})"
-            raise ClusterError(f"your backup job at {job.place} failed{remark}. {self._ending(done)}")
+        if builtin := _BUILTIN_OF_BASH.search(done.stdout + done.stderr):
+            remedy = "Set SHELL=/bin/bash in the crontab, or start the script with #!/bin/bash"
+            raise ClusterError(f"{_failure_of(job)}: sh answered '{builtin[0]}'. {remedy}")
+        if done.code not in (0, NOT_FOUND) and not _LACKED_BY_LAB.search(done.stdout + done.stderr):
+            raise ClusterError(f"{_failure_of(job)}. {self._ending(done)}")
         doubt = f"your job at {job.place} left no backup that Outlast can find. {self._ending(done)}"
         return UsedMethod(self.name, doubt=doubt)
 

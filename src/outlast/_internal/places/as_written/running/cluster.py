@@ -81,7 +81,6 @@ class StackCluster(HostControl, FeaturedServers):
     _prepares_probes = True
     _may_switch_wal = True
     config_file_patterns = ("files/*",)
-    note_running_services = returning_services.note_running
     awaits_operator = rejoin.awaits_operator
     _is_replaced_primary = rejoin.is_replaced_primary
 
@@ -105,6 +104,10 @@ class StackCluster(HostControl, FeaturedServers):
     def _probe_key(self, node: str) -> Hashable:
         """Return a key that stays the same when a run attaches to its lab again."""
         return self.lab.folder, node
+
+    async def note_running_services(self, targets: Collection[str]) -> None:
+        await returning_services.note_running(self, targets)
+        self.postpone_timers()
 
     async def _probed_value(self, node: str, query: str) -> str:
         """Return a query's only value as text, or "" if the node does not answer. A kept connection is reused."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
@@ -17,6 +18,7 @@ from outlast._internal.lab.interfaces.sealed_hosts import SHUTDOWN_S
 from outlast._internal.places.as_written.guest import store
 from outlast._internal.places.as_written.guest.commands import ENABLED_UNITS, FAILED_UNITS
 from outlast._internal.places.as_written.guest.firmware import STAY_OFF
+from outlast._internal.places.as_written.guest.timers import FAULT_MARK, TIMERS
 from outlast._internal.places.as_written.production.client_path import entry_addresses
 from outlast._internal.places.as_written.sandbox import hosts
 from outlast._internal.places.as_written.sandbox.blank_wal import release_blank_wal
@@ -122,6 +124,14 @@ class HostControl(ABC):
     async def dcs_ports(self) -> set[int]:
         """Return the ports on which the members of the DCS listen now."""
         return {int(port) for ports in (await self._ask_members("ports")).values() for port in ports.split()}
+
+    def postpone_timers(self) -> None:
+        """Have each host's timers wait for a whole period, as if they had fired just now."""
+        for host in self.facts["hosts"]:
+            root = hosts.root_of(self.lab, host)
+            if (root / TIMERS.lstrip("/")).exists():
+                with contextlib.suppress(OSError):  # the host is booting, or its disk is full
+                    (root / FAULT_MARK.lstrip("/")).touch()
 
     async def expect_reset(self, host: str) -> bool:
         """Prepare the worst case for a watchdog reset of `host`. Return False if etcd's leader cannot be moved there.

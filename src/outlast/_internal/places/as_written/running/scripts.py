@@ -32,10 +32,18 @@ async def try_script(
             *(*environment, "bash", "-ec", 'eval "$(cat)"'),
             user=user,
             timeout_s=scaled(timeout_s),
-            stdin=script.encode(),
+            stdin=script.encode(errors="surrogateescape"),
         )
     except (TimeoutError, HostError) as error:
         raise ClusterError(f"the operator's command on {host} did not finish") from error
+
+
+async def try_service(lab: Lab, host: str, unit: str, timeout_s: float) -> Completed:
+    """Have a host's service manager start a service, and wait for its end. Raises ClusterError if it does not end."""
+    try:
+        return await run_on(lab.hosts[host], "outlast-run-service", unit, timeout_s=scaled(timeout_s))
+    except (TimeoutError, HostError) as error:
+        raise ClusterError(f"{unit}.service on {host} did not finish") from error
 
 
 async def run_script(

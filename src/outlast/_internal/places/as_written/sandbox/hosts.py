@@ -13,6 +13,7 @@ from typing import Final
 
 from outlast._internal.base.errors import ConfigError, HostError
 from outlast._internal.deployment.hosts import Stack, StackHost
+from outlast._internal.deployment.red_hat import red_hat_hosts
 from outlast._internal.deployment.stack.facts import host_facts, statements
 from outlast._internal.drill.workloads.config import CLIENT_HOST
 from outlast._internal.lab.hosts.agent import clocks
@@ -24,6 +25,7 @@ from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.places.as_written.guest import client as guest_client
 from outlast._internal.places.as_written.guest import firmware, store
 from outlast._internal.places.as_written.guest.seal import SealPlan
+from outlast._internal.places.as_written.guest.unit_mounts import LAB_PATHS, LabPaths
 from outlast._internal.places.as_written.production.archive import shared_directories
 from outlast._internal.places.as_written.production.backups import BackupPlan
 from outlast._internal.places.as_written.production.directories import supplied_directories
@@ -220,6 +222,8 @@ async def _make_host(
         own.supply("/etc/systemd/system/etcd.service.d/lab.conf", _IDLE_ETCD)
     links, visible = programs.supply_programs(own, builds), programs.visible_paths(builds)
     links |= programs.locale_links(stack)
+    if host.name in red_hat_hosts(stack.hosts):
+        links["/usr/bin/sh"] = Path("bash")
     for path, source in shared.items():
         links[shares.ACCESS] = Path(shares.MOUNTED)
         links[path] = Path(shares.ACCESS, source.name)
@@ -232,6 +236,8 @@ async def _make_host(
         network=_network(host.device, host.addresses, routes),
         outside=str(Path("/proc/self/ns/net").readlink()),
     )
+    real_places = {path: f"{shares.MOUNTED}/{source.name}" for path, source in shared.items()}
+    own.supply(LAB_PATHS, json.dumps(LabPaths(visible=visible, shared=real_places)))
     if spare and data:
         roots.write_root(made.folder / IMAGE, own, links)
         image_plan = plan | {"network": _network(host.device, [spare], routes)}

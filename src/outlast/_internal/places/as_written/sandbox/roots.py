@@ -25,6 +25,7 @@ from outlast._internal.deployment.stack.facts import (
 from outlast._internal.deployment.stack.named_directories import STATED_PATH, is_directory_setting
 from outlast._internal.places.as_written.guest.init import SETTINGS, InitSettings
 from outlast._internal.places.as_written.guest.processes import SSH_USER
+from outlast._internal.places.as_written.production.backup_jobs import backup_jobs
 from outlast._internal.places.as_written.production.directories import directories_to_create
 from outlast._internal.places.as_written.production.formation import home_of
 from outlast._internal.places.as_written.production.settings import server_settings
@@ -104,6 +105,7 @@ def supply_system(host: StackHost, stack: Stack, links: Mapping[str, str]) -> No
         for other in stack.hosts
         for groups in _USERS.findall(statements(other, unread_too=True))
     }
+    named.update(job.user for job in backup_jobs(stack) if not job.doubt)
     users = dict.fromkeys(("root", SSH_USER, "postgres", "nobody", "nogroup", *sorted(named)))
     ids = {name: place and 990 + place for place, name in enumerate(users)}
     homes = {name: f"/home/{name}" for name in users} | {"root": "/root"}

@@ -34,6 +34,7 @@ from outlast._internal.lab.interfaces.startup import ONLY_OWN_CLIENTS
 from outlast._internal.lab.interfaces.wait import Unmet, stop_polling, wait_for
 from outlast._internal.places.as_written.guest.init import INSTALLED
 from outlast._internal.places.as_written.guest.journal import FOLLOW_S
+from outlast._internal.places.as_written.guest.timers import TIMERS
 from outlast._internal.places.as_written.production.archive import stanza_command
 from outlast._internal.places.as_written.production.replica_methods import is_only_restored
 from outlast._internal.places.as_written.running.cluster import StackCluster
@@ -211,6 +212,9 @@ class Installation:
         for host in everyone:
             (hosts.root_of(self._lab, host.name) / INSTALLING.lstrip("/")).unlink(missing_ok=True)
         await self._note_differences()
+        for host in everyone:
+            if TIMERS in host.files:
+                await hosts.run_on(self._lab.hosts[host.name], "outlast-start-timers")
         for failure in await cluster.note_failing_archivers():
             self._progress(f"{failure.file}: {failure.yours}: {failure.lab}")
 
