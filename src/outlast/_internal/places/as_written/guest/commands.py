@@ -1,7 +1,7 @@
 """Implements sudo, systemctl and similar commands for a sandboxed lab host.
 
 On such a host, each of these commands runs ``client.py``. That script forwards the command to the host's init
-process, where this module runs. sudo and su check no permissions.
+process, where this module runs. No command checks permissions, but ``privileges.py`` logs those that need any.
 """
 
 from __future__ import annotations
@@ -12,11 +12,12 @@ import getopt
 import os
 import socket
 from dataclasses import replace
+from itertools import dropwhile
 from pathlib import Path
 from typing import Final, NoReturn
 
 from outlast._internal.deployment.formats.units import STOPPED, UNIT_DIRECTORIES, listed_units
-from outlast._internal.places.as_written.guest import processes
+from outlast._internal.places.as_written.guest import privileges, processes
 from outlast._internal.places.as_written.guest.journal import UNSUPPORTED, log, script_watch
 from outlast._internal.places.as_written.guest.manager import ServiceManager
 from outlast._internal.places.as_written.guest.processes import Launch
@@ -36,6 +37,7 @@ NAMES: Final = (
 ENABLED_UNITS: Final = "+enabled"
 FAILED_UNITS: Final = "+failed"
 START_WAIT_S: Final = 2.0
+_QUERIES: Final = ("is-active", "is-enabled", "is-failed", "status", "show")
 _OWN_VARIABLES: Final = ("HOME", "USER", "LOGNAME", "SHELL")
 
 
@@ -54,6 +56,8 @@ def power_cycle(*, reboots: bool) -> NoReturn:
 async def carry_out(manager: ServiceManager, argv: list[str], caller: Launch) -> int:
     """Carry out a command for a client, and return its exit status."""
     name, *arguments = argv
+    if name in NAMES and name != "sudo" and set(arguments).isdisjoint(_QUERIES):
+        privileges.note(caller, argv)
     try:
         match name:
             case "enter":
@@ -70,9 +74,10 @@ async def carry_out(manager: ServiceManager, argv: list[str], caller: Launch) ->
             case "ssh-session":
                 line = caller.env.get("SSH_ORIGINAL_COMMAND")
                 shell = ["bash", "-c", line] if line else ["bash", "-l"]
+                env = {privileges.SSH_VARIABLE: caller.env.get(privileges.SSH_VARIABLE, "")}
                 # As with sshd without a terminal, the command keeps running if the connection ends.
                 return await processes.exit_of(
-                    processes.spawn(shell, Launch(caller.streams, caller.env["USER"], "~"))
+                    processes.spawn(shell, Launch(caller.streams, caller.env["USER"], "~", env))
                 )
             # A service may run systemctl to stop itself, which kills the caller and cancels this task. The shield
             # lets the command finish.
@@ -154,9 +159,13 @@ async def _sudo(arguments: list[str], caller: Launch) -> int:
         bool(options.keys() & {"-i", "--login"}),
         options.get("-u") or options.get("--user") or "root",
     )
-    launch = _as(
-        user, caller, keeps_environment=bool(options.keys() & {"-E", "--preserve-env"}), logs_in=logs_in
-    )
+    keeps_environment = bool(options.keys() & {"-E", "--preserve-env"})
+    launch = _as(user, caller, keeps_environment=keeps_environment, logs_in=logs_in)
+    command = list(dropwhile(lambda word: "=" in word, argv)) or ["bash"]
+    sets_environment = keeps_environment or len(command) < len(argv)
+    if logs_in or "-s" in options:
+        command = ["bash", "-c", *command]
+    privileges.note(caller, command, user, sets_environment=sets_environment)
     argv = ["env", *argv] if argv and "=" in argv[0] else argv or ["bash"]
     return await processes.run(["bash", "-lc", '"$@"', "-", *argv] if logs_in else argv, launch)
 

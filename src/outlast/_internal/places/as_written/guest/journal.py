@@ -30,6 +30,8 @@ A unit is listed if it failed and will not be restarted, keeps failing, or timed
 """
 UNSUPPORTED: Final = "unsupported"
 """The name of the log that lists commands that the lab does not support, although they may work in production."""
+PRIVILEGES: Final = "privileges"
+"""The name of the log that ``privileges.py`` writes."""
 _NOT_FOUND: Final = re.compile(r"(\S+: command not found|(?<=\d: )\S+: not found)$")
 _NAMES: Final = {
     **{name: name for name in ("pgbouncer", "pgpool", "haproxy", "keepalived", "etcd", "patroni")},
@@ -76,7 +78,7 @@ def log(name: str, text: str) -> None:
     """Add lines to a log."""
     for line in filter(None, text.splitlines()):
         os.write(1, f"{name}\t{line[:2000]}\n".encode(errors="replace"))
-        if name not in (UNSUPPORTED, "systemd", "ssh"):
+        if name not in (UNSUPPORTED, PRIVILEGES, "systemd", "ssh"):
             script_watch().note_output(line)
         if name != UNSUPPORTED:
             _note_missing_command(line)

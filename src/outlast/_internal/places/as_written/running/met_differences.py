@@ -21,6 +21,11 @@ from outlast._internal.places.as_written.differences.gaps import is_provided, mi
 from outlast._internal.places.as_written.differences.lone_gaps import NO_SCRIPT
 from outlast._internal.places.as_written.differences.program_calls import functions_in, written_calls
 from outlast._internal.places.as_written.guest.journal import UNSUPPORTED
+from outlast._internal.places.as_written.running.granted_rights import (
+    granted_rights,
+    logged_calls,
+    sudoers_files,
+)
 from outlast._internal.places.as_written.sandbox import directory_use, hosts
 from outlast._internal.places.as_written.sandbox.script_calls import script_texts
 from outlast._internal.places.as_written.section import facts_of
@@ -53,8 +58,13 @@ class MetDifferences:
         self._hosts = list(facts_of(cluster.spec)["hosts"])
 
     def differences(self) -> list[LabDifference]:
-        """Return the commands that were missing or unsupported, and the supplied directories that were used."""
-        return [*self._missing_commands, *self._unsupported_commands(), *self._used_directories()]
+        """Return the missing and unsupported commands, and the supplied directories and rights that were used."""
+        return [
+            *self._missing_commands,
+            *self._unsupported_commands(),
+            *self._used_directories(),
+            *self._used_rights(),
+        ]
 
     def gap(self) -> JSON:
         """Return the note ``LAB_GAP`` for the gaps that the run has met and the user has not accepted."""
@@ -143,6 +153,11 @@ class MetDifferences:
                     yield LabDifference(
                         file=host, yours=f"a script ran {line}", lab="the lab does not support that"
                     )
+
+    def _used_rights(self) -> Iterator[LabDifference]:
+        lab = self._cluster.lab
+        calls = {host: logged_calls(lab.hosts[host].folder) for host in self._hosts}
+        return granted_rights(calls, {host: sudoers_files(hosts.root_of(lab, host)) for host in self._hosts})
 
     def _used_directories(self) -> Iterator[LabDifference]:
         lab = self._cluster.lab

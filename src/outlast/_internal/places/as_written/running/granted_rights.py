@@ -1,0 +1,75 @@
+"""Compares what a run's programs did as root with what the user's sudoers files allow.
+
+A lab's sudo and systemctl obey every user, so a run can succeed with rights that the real hosts would refuse.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import posixpath
+from collections.abc import Iterable, Iterator, Mapping
+from pathlib import Path
+
+from outlast._internal.base.lab_differences import LabDifference
+from outlast._internal.deployment.formats.sudoers import DIRECTORY, MAIN_FILE, SudoCall, Sudoers
+from outlast._internal.places.as_written.guest.journal import PRIVILEGES
+from outlast._internal.places.as_written.guest.privileges import PrivilegedCall
+
+
+def logged_calls(folder: Path) -> list[PrivilegedCall]:
+    """Return the calls in the log of the host with this directory."""
+    log, calls = folder / "log" / f"{PRIVILEGES}.log", []
+    for line in log.read_text(errors="replace").splitlines() if log.exists() else ():
+        with contextlib.suppress(ValueError):  # the log also has a line for each boot
+            calls.append(json.loads(line[line.index("{") :]))
+    return calls
+
+
+def sudoers_files(root: Path) -> dict[str, str]:
+    """Return the text of each of a host's sudoers files, by its path on the host."""
+    paths = [*root.glob(f"{MAIN_FILE[1:]}*"), *root.glob(f"{DIRECTORY[1:]}/*")]
+    return {
+        f"/{path.relative_to(root)}": path.read_text(errors="replace")
+        for path in paths
+        if path.is_file() and not path.is_symlink()
+    }
+
+
+def granted_rights(
+    calls: Mapping[str, Iterable[PrivilegedCall]], files: Mapping[str, Mapping[str, str]]
+) -> Iterator[LabDifference]:
+    """Yield a difference for each call that the user's files do not allow. Both arguments are by host.
+
+    If no host has a sudoers file, the user has not stated the rules, and a call of sudo is only listed.
+    """
+    are_rules_stated = any(files.values())
+    for host, own in calls.items():
+        sudoers = Sudoers.of(files[host])
+        yield from dict.fromkeys(
+            difference
+            for call in own
+            if (difference := _difference(host, call, sudoers if are_rules_stated else None))
+        )
+
+
+def _difference(host: str, call: PrivilegedCall, sudoers: Sudoers | None) -> LabDifference | None:
+    user, command = call["user"], _shown(call)
+    if not call["run_as"]:
+        lab = "the lab allowed that, but a real host needs root for it; use sudo, and allow the command in sudoers"
+        return LabDifference(file=host, yours=f"a script ran {command} as {user}", lab=lab)
+    yours = f"a script ran sudo {command} as {user}"
+    if sudoers is None:
+        lab = f"the lab assumed that sudo allows that; to check it, add your files in HOST{DIRECTORY}"
+        return LabDifference(file=host, yours=yours, lab=lab, decisive=False)
+    if refusal := sudoers.refusal(SudoCall(host=host, **call)):
+        lab = f"the lab allowed that, but by this host's sudoers files, {refusal}"
+        return LabDifference(file=host, yours=yours, lab=lab)
+    return None
+
+
+def _shown(call: PrivilegedCall) -> str:
+    """Return a call for a report. The arguments of most programs could hold a password."""
+    if posixpath.basename(call["program"]) in ("systemctl", "service"):
+        return f"{call['program']} {call['arguments']}"
+    return call["program"]

@@ -1,0 +1,67 @@
+"""A lab's sudo obeys everyone, so a run lists what it allowed, and cannot pass with what a host would refuse."""
+
+import shutil
+
+import pytest
+from lab_ssh import EXAMPLE
+from program import outlast
+from skips import needs
+
+from outlast._internal.places.as_written.guest.privileges import PrivilegedCall
+from outlast._internal.places.as_written.running.granted_rights import granted_rights
+
+RULE = "postgres ALL=NOPASSWD: /usr/bin/systemctl reload pgbouncer\n"
+RELOAD = PrivilegedCall(
+    user="postgres", run_as="root", program="systemctl", arguments="reload pgbouncer", sets_environment=False
+)
+DRILL = """
+workload: {append: {rate: 20/s}}
+timeline:
+  - at: 1s
+    action: command
+    on: db1
+    params:
+      user: postgres
+      run: |
+        sudo systemctl reload haproxy  # an operator may
+        /etc/patroni/role-change.sh
+        ssh db2 /etc/patroni/role-change.sh
+        ssh db3 'systemctl is-active haproxy && systemctl reload haproxy'
+        ssh root@db2 systemctl reload haproxy
+duration: 5s
+checks: {acked_lost: 0}
+"""
+
+
+def test_without_sudoers_files_a_call_is_listed_as_an_assumption():
+    (listed,) = granted_rights({"db1": [RELOAD, RELOAD]}, {"db1": {}})
+    assert listed.yours == "a script ran sudo systemctl reload pgbouncer as postgres"
+    assert not listed.decisive
+
+
+def test_a_host_that_lacks_the_rule_of_its_peers_prevents_a_pass():
+    files = {"db1": {"/etc/sudoers.d/postgres": RULE}, "db2": {}}
+    (refused,) = granted_rights({"db1": [RELOAD], "db2": [RELOAD]}, files)
+    assert refused.file == "db2" and refused.decisive
+
+
+def test_arguments_that_could_be_passwords_are_not_shown():
+    (listed,) = granted_rights({"db1": [RELOAD | {"program": "fence", "arguments": "hunter2"}]}, {"db1": {}})
+    assert "hunter2" not in listed.yours + listed.lab
+
+
+@pytest.mark.lab
+@pytest.mark.timeout(300)
+@needs("ip", "haproxy", "keepalived", "pgbouncer", "sshd")
+def test_a_run_that_needs_a_refused_right_does_not_pass(tmp_path):
+    cluster = shutil.copytree(EXAMPLE, tmp_path / "cluster")
+    for host, rule in {"db1": RULE.replace("reload", "restart"), "db2": RULE, "db3": RULE}.items():
+        (cluster / host / "etc/sudoers.d").mkdir(exist_ok=True)
+        (cluster / host / "etc/sudoers.d/postgres").write_text(rule)
+    (tmp_path / "drill.yaml").write_text(DRILL)
+    done = outlast("drill", str(tmp_path / "drill.yaml"), "--system", str(cluster), "--json", timeout_s=250)
+    assert done.json["verdict"] == "unknown"
+    assert {(entry["file"], entry["yours"]) for entry in done.json["differences"] if entry["decisive"]} == {
+        ("db1", "a script ran sudo systemctl reload pgbouncer as postgres"),
+        ("db3", "a script ran systemctl reload haproxy as postgres"),
+    }
