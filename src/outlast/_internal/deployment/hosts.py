@@ -6,7 +6,6 @@ import fnmatch
 import hashlib
 from dataclasses import dataclass, field, fields, replace
 from ipaddress import IPv4Interface
-from posixpath import basename
 from typing import Final
 
 from outlast._internal.base.config.formats.cache import parsed_once
@@ -16,8 +15,8 @@ from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.base.text_encoding import detect_encoding
 from outlast._internal.deployment.facts.model import ClusterFacts
+from outlast._internal.deployment.formats import sysctl
 from outlast._internal.deployment.formats.settings import FileSetting
-from outlast._internal.deployment.formats.sysctl import kernel_settings
 
 CLIENT: Final = "client"
 """The name, in the ``hosts`` file, of the host that runs the workload."""
@@ -151,11 +150,18 @@ class StackHost:
         return sorted(fnmatch.filter(self.files, pattern))
 
     def kernel_settings(self) -> dict[str, FileSetting]:
-        """Return the host's sysctl settings. The files are read in order of name, with /etc/sysctl.conf last."""
-        paths = sorted(
-            self.matching("*/sysctl*.conf"), key=lambda path: (path == "/etc/sysctl.conf", basename(path))
-        )
-        return kernel_settings(self.files[path].as_written for path in paths)
+        """Return the host's sysctl settings by their dotted names, such as ``vm.swappiness``."""
+        settings = {}
+        for path in sysctl.boot_order(self.files):
+            source = self.files[path].as_written
+            for line, name, value in sysctl.assignments(source.text):
+                settings[name] = FileSetting("sysctl", source.file, line, (name,), value)
+        return settings
+
+    def allows_nonlocal_bind(self) -> bool:
+        """Return whether programs may listen on an address that the host lacks. The kernel takes only a number."""
+        switch = self.kernel_settings().get("net.ipv4.ip_nonlocal_bind")
+        return switch is not None and switch.number(0) == 1
 
     def supply(self, path: str, text: str) -> None:
         """Add a file unless the host has it."""

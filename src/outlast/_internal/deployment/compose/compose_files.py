@@ -12,7 +12,9 @@ Source: Compose specification, "Merge", "Include" and "extends".
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
@@ -201,9 +203,20 @@ def _value(node: Node, file: str, path: tuple[str | int, ...], variables: Mappin
         value = [_value(item, file, (*path, index), variables) for index, item in enumerate(node.value)]
     elif tag.endswith(":null"):
         value = None
+    elif path[-2:-1] == ("environment",) and tag.endswith((":bool", ":int", ":float")):
+        value = Text(_printed(node.value), At(file, node.start_mark.line + 1, dotted(path)))
     else:
         value = interpolate(node.value, At(file, node.start_mark.line + 1, dotted(path)), variables)
     return Replaced(value) if tag == "!override" else value
+
+
+def _printed(scalar: str) -> str:
+    """Return an unquoted number or boolean as Compose passes it to a container: 010 as 8, and 1.10 as 1.1."""
+    with suppress(ValueError):
+        return str(int(scalar, 8 if re.fullmatch("0[0-7]+", scalar) else 0))
+    with suppress(ValueError):
+        return repr(float(scalar)).removesuffix(".0")
+    return scalar.lower()
 
 
 def _merged(base: Any, over: Any, key: str = "") -> Any:

@@ -87,10 +87,16 @@ class StartupRenderer:
                 if not output:
                     continue
                 body = "\n" * script.text.count("\n", 0, match.start("body")) + match["body"]
-                text = body if match["quote"] else self._expanded(body)
+                text = body if match["quote"] else self._document(body)
                 if "envsubst" in match["before"] + match["after"]:
                     text = self._envsubst([], text)
                 yield Source(script.file, body), self._follow(self._path(output[1]), text) or text
+
+    def _document(self, body: str) -> str:
+        """Return the text of a here-document whose delimiter has no quotes."""
+        parts = re.split(r"\\([$`\\])", body)  # every second part is an escaped character
+        parts[::2] = map(self._expanded, parts[::2])
+        return "".join(parts)
 
     def _learn_assignments(self) -> None:
         """Add the variables that the scripts set once and for certain, and forget the others that they set."""

@@ -23,6 +23,8 @@ HOSTS_MAX: Final = 1000
 """The most hosts that one pattern, such as ``db[01:20]``, may expand to."""
 
 VAULT: Final = "$ANSIBLE_VAULT"
+_PRIORITY: Final = "ansible_group_priority"
+_SUFFIXES: Final = ("", ".yml", ".yaml", ".json")
 _SECTION: Final = re.compile(r"\s*\[([\w.-]+)(?::(\w+))?\]\s*(?:[#;].*)?")
 _RANGE: Final = re.compile(r"\[(\d{1,9}|[a-z]):(\d{1,9}|[a-z])(?::([1-9]\d{0,8}))?\]")
 _JSON: Final[TypeAdapter[JsonValue]] = TypeAdapter(JsonValue)
@@ -77,6 +79,12 @@ class Group:
     variables: Variables = field(default_factory=dict)
     children: list[str] = field(default_factory=list)
 
+    @property
+    def priority(self) -> int:
+        """The rank among groups of the same depth. The variables of a higher one win."""
+        stated = self.variables.get(_PRIORITY)
+        return stated.value if stated and isinstance(stated.value, int) else 1
+
 
 class Inventory:
     """The groups of an inventory, and the ``group_vars`` and ``host_vars`` beside it."""
@@ -99,13 +107,22 @@ class Inventory:
     def variables(self, host: str | None) -> Variables:
         """Return a host's variables. If ``host`` is None, return the variables of the group ``all``."""
         groups = [name for name in self.groups if name != "all" and host in self.hosts(name)]
-        depths = {name: sum(name in self._descendants([other]) for other in groups) for name in groups}
-        order = ["all", *sorted(groups, key=lambda name: (depths[name], name))]
+        depths = self._depths(groups)
+        order = ["all", *sorted(groups, key=lambda name: (depths[name], self.groups[name].priority, name))]
         layers = [self.groups[name].variables for name in order]
         layers += [self._beside("group_vars", name) for name in order]
         if host is not None:
             layers += [self._host_variables.get(host, {}), self._beside("host_vars", host)]
-        return {name: variable for layer in layers for name, variable in layer.items()}
+        return {name: variable for layer in layers for name, variable in layer.items() if name != _PRIORITY}
+
+    def _depths(self, groups: list[str]) -> dict[str, int]:
+        """Return the length of the longest chain of parents of each group. A cycle ends after one round a group."""
+        depths = dict.fromkeys(groups, 0)
+        links = [(name, child) for name in groups for child in self.groups[name].children if child in depths]
+        for _ in groups:
+            for parent, child in links:
+                depths[child] = max(depths[child], depths[parent] + 1)
+        return depths
 
     def _descendants(self, names: Iterable[str]) -> list[str]:
         found = [name for name in names if name in self.groups]
@@ -119,12 +136,11 @@ class Inventory:
         if (kind, name) not in self._files:
             base = self._directory / kind / name.replace("/", "_")[:200]
             if base.is_dir():
-                files = sorted(
-                    file for file in base.rglob("*") if file.suffix in ("", ".yml", ".yaml", ".json")
-                )
+                files = sorted(file for file in base.rglob("*") if _is_read(file.relative_to(base)))
             else:
-                files = [FilePath(f"{base}{suffix}") for suffix in ("", ".yml", ".yaml", ".json")]
-            self._files[kind, name] = read_variables(file for file in files if not file.name.startswith("."))
+                candidates = (FilePath(f"{base}{suffix}") for suffix in _SUFFIXES)
+                files = [file for file in candidates if file.is_file()][:1]
+            self._files[kind, name] = read_variables(files)
         return self._files[kind, name]
 
     def _add_host(self, group: str, pattern: str, at: At, variables: Variables) -> None:
@@ -167,6 +183,11 @@ class Inventory:
                 self._add_host(
                     name, host, at, {k: Variable(_literal(v), replace(at, key=k)) for k, v in pairs}
                 )
+
+
+def _is_read(path: FilePath) -> bool:
+    """Return whether Ansible reads a path below a directory of variables. It skips hidden files and backups."""
+    return path.suffix in _SUFFIXES and not any(part[0] == "." or part[-1] == "~" for part in path.parts)
 
 
 def is_ini(source: Source) -> bool:

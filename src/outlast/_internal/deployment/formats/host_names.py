@@ -11,7 +11,8 @@ def addresses_by_name(text: str) -> dict[str, str]:
     for line in text.splitlines():
         fields = line.partition("#")[0].split()
         if fields and _is_remote_address(fields[0]):
-            addresses |= dict.fromkeys(fields[1:], fields[0])
+            for name in fields[1:]:
+                addresses.setdefault(name, fields[0])  # the first entry counts
     return addresses
 
 

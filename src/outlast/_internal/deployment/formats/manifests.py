@@ -41,7 +41,8 @@ _WORDS: Final[Mapping[str, bool | None]] = {
 }
 _DECIMAL: Final = re.compile(r"[-+]?(0|[1-9][0-9_]{0,30})")
 _OCTAL: Final = re.compile(r"0o?[0-7]{1,30}")
-_FRACTION: Final = re.compile(r"[-+]?([0-9]{1,30}\.[0-9]*|\.[0-9]+)([eE][-+]?[0-9]{1,2})?")
+_HEXADECIMAL: Final = re.compile(r"0x[0-9a-fA-F]{1,15}")
+_FRACTION: Final = re.compile(r"[-+]?([0-9]{1,30}(\.[0-9]*)?|\.[0-9]+)([eE][-+]?[0-9]{1,2})?")
 
 
 @dataclass(frozen=True, slots=True)
@@ -265,6 +266,8 @@ def _plain_value(text: str) -> JsonValue:
         return int(text.replace("_", ""))
     if _OCTAL.fullmatch(text):
         return int(text, 8)
+    if _HEXADECIMAL.fullmatch(text):
+        return int(text, 16)
     return float(text) if _FRACTION.fullmatch(text) else text
 
 

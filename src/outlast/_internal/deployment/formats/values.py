@@ -5,12 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 from typing import Final
+from urllib.parse import unquote
 
 from pydantic import JsonValue
 
 _SWITCH_WORDS = {"on": True, "off": False, "true": True, "false": False, "yes": True, "no": False}
 _QUOTED: Final = r"'((?:[^'\\]|\\.|'')*)'"
-_OPTION: Final = re.compile(rf"(\w+)\s*=\s*(?:{_QUOTED}|(\S*))")
+_OPTION: Final = re.compile(rf"(\w+)\s*=\s*(?:{_QUOTED}|((?:\\.|\S)*))")
 
 
 def words_of(value: object) -> Iterable[str]:
@@ -31,5 +32,9 @@ def _unescaped(text: str) -> str:
 def connection_options(text: str) -> dict[str, str]:
     """Return the options in a connection string of ``name=value`` pairs, or the host, port and query of a URI."""
     if uri := re.match(r"postgres(?:ql)?://(?:.*@)?([^/:?]*)(?::(\d+))?[^?]*\??(.*)", text):
-        return {"host": uri[1], "port": uri[2] or "5432", **connection_options(uri[3].replace("&", " "))}
-    return {name: _unescaped(quoted) or plain for name, quoted, plain in _OPTION.findall(text)}
+        query = {name: unquote(value) for name, value in connection_options(uri[3].replace("&", " ")).items()}
+        return {"host": uri[1], "port": uri[2] or "5432", **query}
+    return {
+        name: _unescaped(quoted) or re.sub(r"\\(.)", r"\1", plain)
+        for name, quoted, plain in _OPTION.findall(text)
+    }

@@ -118,7 +118,7 @@ class EtcdMember:
 def member_of(service: HostService) -> EtcdMember:
     """Return the member that a host's service runs."""
     host, command = service.host, ServiceCommand(service)
-    variables = {option_name(name): setting for name, setting in command.variables("ETCD_").items()}
+    variables = {option_name(name): at for name, at in command.variables("ETCD_").items() if name.isupper()}
     if command.script:
         exported = read_statements(command.script).items()
         variables |= {

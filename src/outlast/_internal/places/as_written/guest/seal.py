@@ -27,6 +27,7 @@ from outlast._internal.lab.hosts.agent.syscalls import (
     set_read_only,
 )
 from outlast._internal.places.as_written.guest.call_filter import skip_calls
+from outlast._internal.places.as_written.guest.kernel_settings import apply_settings, read_network_settings
 
 
 class SealPlan(TypedDict):
@@ -66,7 +67,6 @@ _KEPT_CAPABILITIES: Final = (0, 1, 3, 5, 6, 7, 10, 12, 13, 18, 31)
 They cover files, signals, users, the host's own network and chroot, but not mounts, devices, modules or the clock.
 """
 _CAP_SYS_ADMIN, _PR_CAPBSET_READ, _PR_CAPBSET_DROP, _MNT_DETACH = 21, 23, 24, 2
-_SYSCTLS: Final = "net.ipv4.ip_unprivileged_port_start=0\nnet.ipv4.ping_group_range=0 0\n"
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
@@ -77,10 +77,11 @@ def seal(root: Path, plan: SealPlan, first_pid: int) -> None:
     for name in ("run", "tmp"):
         shutil.rmtree(name, ignore_errors=True)
         Path(name).mkdir(exist_ok=True)
+    network_settings = read_network_settings(root)  # before /usr shows this machine's files too
     _mount_programs(plan)
     _mount_shared(plan)
     _mount_devices()
-    _mount_kernel(first_pid)
+    _mount_kernel(first_pid, network_settings)
     pivot_root, identity_calls = SYSTEM_CALLS[platform.machine()]
     _call(_libc.syscall(pivot_root, b".", b"."), "pivot_root")
     _call(_libc.umount2(b".", _MNT_DETACH), "umount")
@@ -169,20 +170,14 @@ def _mount_devices() -> None:
         Path("dev/watchdog0").symlink_to("watchdog")
 
 
-def _mount_kernel(first_pid: int) -> None:
+def _mount_kernel(first_pid: int, network_settings: dict[str, str]) -> None:
     mount("proc", _place("/proc"), "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC)
     # Mounting sysfs fails in a container that masks parts of it. Few programs need it.
     with contextlib.suppress(PermissionError):
         mount("sysfs", _place("/sys"), "sysfs", MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC)
     # Start each boot at a different PID, so that a stale PID file does not match a process of the new boot.
     Path("proc/sys/kernel/ns_last_pid").write_text(str(first_pid))
-    files = [*sorted(Path("etc").glob("sysctl.d/*.conf")), *Path("etc").glob("sysctl.conf")]
-    text = "\n".join(
-        [_SYSCTLS, *(file.read_text(errors="replace") for file in files if not file.is_symlink())]
-    )
-    for name, value in re.findall(r"^\s*-?(net\.ipv[46]\.[\w.-]+)\s*=(.*)", text, re.MULTILINE):
-        with contextlib.suppress(OSError):  # the setting may not exist inside a network namespace
-            Path("proc/sys", name.replace(".", "/")).write_text(value.strip())
+    apply_settings(network_settings, Path("proc/sys"))
     for path in ("proc/sys", "proc/sysrq-trigger", "proc/irq", "proc/bus", "proc/fs"):
         if Path(path).exists():
             _show(path, path)

@@ -42,6 +42,10 @@ _FIRST_STAGE: Final = "recovery_1st_stage_command"
 _UNTESTED_RECOVERY: Final = (
     "pcp_recovery_node is untested, because the primary's data directory lacks the script {}."
 )
+_UNTESTED_LOGIN: Final = (
+    "Outlast ran the scripts itself. pcp_recovery_node also needs a login for recovery_user, and the extension "
+    "pgpool_recovery in template1. Both are untested."
+)
 _OPERATORS_JOB: Final = "(an operator's job here)"
 
 
@@ -164,15 +168,11 @@ class _OnlineRecovery(NodeRebuild):
         pool = _recovering_pool(self._cluster, self._stack, primary)
         assert pool is not None
         instance, numbers = PgpoolInstance.as_run(pool), self._cluster.runbook().numbers(pool)
-        backends = {backend.number: backend for backend in instance.backends}
-        source, target = backends[numbers[primary]], backends[numbers[self._node]]
-        own, data = self._cluster.facts["hosts"][primary], target["backend_data_directory"].text
-        copy = [f"./{instance.value(_FIRST_STAGE)}", own["data"], target.host, data]
-        copy += [str(own["port"]), str(target.number), str(self._facts["port"]), source.host]
-        lines = [f"cd {quote(own['data'])}", join(copy), join(["./pgpool_remote_start", target.host, data])]
+        data = self._cluster.facts["hosts"][primary]["data"]
+        script = online_recovery_script(instance, data, source=numbers[primary], target=numbers[self._node])
         with operator_log.recording(self._cluster.lab.folder, "rejoin", self._node) as steps:
             await self._stop_and_erase("postgres")
-            await run_script(self._cluster.lab, primary, "\n".join(lines), COPY_S)
+            await run_script(self._cluster.lab, primary, script, COPY_S)
             steps.append(f"ran the online recovery on {primary}")
 
     async def method(self) -> UsedMethod:
@@ -180,8 +180,27 @@ class _OnlineRecovery(NodeRebuild):
         is_absolute = any(pool.value(_FIRST_STAGE).startswith("/") for pool in pools)
         trouble = f"{_FIRST_STAGE} must name a file in the primary's data directory" if is_absolute else ""
         return UsedMethod(
-            f"your scripts for pcp_recovery_node {_OPERATORS_JOB}", BY_OPERATOR, trouble=trouble
+            f"your scripts for pcp_recovery_node {_OPERATORS_JOB}",
+            BY_OPERATOR,
+            _UNTESTED_LOGIN,
+            trouble=trouble,
         )
+
+
+def online_recovery_script(instance: PgpoolInstance, data: str, *, source: int, target: int) -> str:
+    """Return what the extension pgpool_recovery runs on the primary. Source: Pgpool-II's pcp/recovery.c.
+
+    Args:
+        data: The primary's data directory.
+        source: The primary's number among the backends.
+        target: The number of the node to recover.
+    """
+    backends = {backend.number: backend for backend in instance.backends}
+    primary, node = backends[source], backends[target]
+    destination = [node.host, node["backend_data_directory"].text]
+    arguments = [data, *destination, str(primary.port), str(target), str(node.port), primary.host]
+    copy = join([f"{data}/{instance.value(_FIRST_STAGE)}", *arguments])
+    return "\n".join([f"cd {quote(data)}", copy, join([f"{data}/pgpool_remote_start", *destination])])
 
 
 def _recovering_pool(cluster: StackCluster, stack: Stack, primary: str) -> HostService | None:

@@ -259,9 +259,9 @@ def check_nonlocal_bind(haproxy: HaproxyConfig, deployment: Deployment) -> Itera
     gave a directory of files for each host, because otherwise the kernel settings are unknown.
     """
     host = haproxy.service.host
-    switch = host.kernel_settings().get("net.ipv4.ip_nonlocal_bind")
-    if not deployment.stack.is_by_host or (switch and switch.is_on):
+    if not deployment.stack.is_by_host or host.allows_nonlocal_bind():
         return
+    switch = host.kernel_settings().get("net.ipv4.ip_nonlocal_bind")
     virtual = {
         address for keepalived in deployment.keepalived for address in keepalived.virtual_ipv4_addresses
     }
