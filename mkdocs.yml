@@ -84,5 +84,6 @@ nav:
       - CONTRIBUTING.md
       - contributing/architecture.md
       - contributing/design-notes.md
+      - contributing/imitations.md
       - contributing/kubernetes-tests.md
       - contributing/plugins.md
