@@ -24,7 +24,7 @@ SYSCTL_FILES = [
     {"/etc/sysctl.d/vip.conf": f'{BIND} = "1"\n'},
     {"/etc/sysctl.d/vip.conf": f"{BIND} 1\n"},
     {"/etc/sysctl.d/vip.conf": f"{ON}{BIND} = yes\n"},
-    {"/etc/sysctl.d/vip": ON, "/etc/sysctl.d/old/vip.conf": ON, "/root/sysctl.conf": ON},
+    {"/etc/sysctl.d/vip": ON, "/etc/sysctl.d/old/vip.conf": ON, "/opt/sysctl.conf": ON},
     {"/etc/sysctl.d/10-vip.conf": ON, "/etc/sysctl.d/9-hardening.conf": OFF},
     {"/etc/sysctl.d/60-hardening.conf": OFF, "/etc/sysctl.conf": ON},
     {"/etc/sysctl.d/hardening.conf": OFF, "/etc/sysctl.conf": ON},

@@ -44,7 +44,7 @@ class SudoCall:
 
 
 @dataclass(frozen=True, slots=True)
-class _Entry:
+class _CommandRule:
     users: str
     hosts: str
     run_as: str
@@ -63,7 +63,7 @@ class Sudoers:
     unread: str = ""
     _aliases: dict[str, str] = field(default_factory=dict)
     _defaults: list[tuple[str, str, str]] = field(default_factory=list)
-    _entries: list[_Entry] = field(default_factory=list)
+    _entries: list[_CommandRule] = field(default_factory=list)
 
     @classmethod
     def of(cls, files: Mapping[str, str]) -> Sudoers:
@@ -90,7 +90,7 @@ class Sudoers:
         while entry := _ENTRY.match(rest):
             run_as = run_as if entry[1] is None else entry[1].partition(":")[0]
             tags = tags | {name: not no for no, name in re.findall(r"(NO)?(\w+)\s*:", entry[2])}
-            entries.append(_Entry(users, hosts, run_as, tags, entry[3]))
+            entries.append(_CommandRule(users, hosts, run_as, tags, entry[3]))
             rest = rest[entry.end() :]
         if rest or not entries:
             return False
@@ -108,14 +108,14 @@ class Sudoers:
             return self._obstacle(entry, call) if is_allowed else "a rule forbids it"
         return "no rule allows it"
 
-    def _applies(self, entry: _Entry, call: SudoCall) -> bool:
+    def _applies(self, entry: _CommandRule, call: SudoCall) -> bool:
         return (
             self._lists("User", entry.users, call)
             and self._lists("Host", entry.hosts, call)
             and self._lists("Runas", entry.run_as, call)
         )
 
-    def _obstacle(self, entry: _Entry, call: SudoCall) -> str:
+    def _obstacle(self, entry: _CommandRule, call: SudoCall) -> str:
         if self._is_on("requiretty", call, default=False):
             return "requiretty is on, and a service has no terminal"
         needs_password = entry.tags.get("PASSWD", self._is_on("authenticate", call, default=True))
