@@ -214,6 +214,7 @@ JOB = "0 1 * * * postgres pgbackrest backup\n"
         ({"etc/cron.d/job": f"MAILTO=\n{JOB}"}, 0o644, "line 1 assigns nothing"),
         ({"etc/cron.d/job": f"\ufeff# Backups\n{JOB}"}, 0o644, "line 1 starts with a byte order mark"),
         ({"etc/cron.d/job": f"{JOB}0 2 * * * ann true\n"}, 0o644, "does not know the user of line 2"),
+        ({"etc/cron.d/job": JOB.replace(" backup", " \\\n backup")}, 0o644, "ends with a backslash"),
         ({"etc/cron.d/job": JOB}, 0o664, "someone other than root can write"),
         ({"etc/cron.d/job.cron": JOB}, 0o644, "a file with a dot"),
         ({"var/spool/cron/crontabs/postgres": "@daily pgbackrest backup\n"}, 0o644, "mode is not 0600"),

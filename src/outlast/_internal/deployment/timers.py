@@ -21,7 +21,7 @@ from outlast._internal.deployment.formats.units import (
 )
 from outlast._internal.deployment.hosts import COLLECTED_PRESET, StackHost
 
-_COMMANDS: Final = ("ExecCondition", "ExecStartPre", "ExecStart", "ExecStartPost")
+START_COMMANDS: Final = ("ExecCondition", "ExecStartPre", "ExecStart", "ExecStartPost")
 _BOOT_TARGET: Final = re.compile(r"(timers|multi-user|default|basic|graphical|sysinit)\.target")
 _PRESET_LINE: Final = re.compile(r"(?m)^[ \t]*(enable|disable)[ \t]+(\S+)(.*)")
 
@@ -42,11 +42,6 @@ class HostTimer:
     @property
     def path(self) -> str:
         return self.unit.paths[0]
-
-    @property
-    def commands(self) -> list[str]:
-        """The lines that the service runs when it starts."""
-        return self.service.all(*_COMMANDS) if self.service else []
 
     def enabling_obstacle(self) -> str:
         """Return a clause if the timer does not start at boot, or ""."""

@@ -18,6 +18,7 @@ from outlast._internal.deployment.formats.crontab import CronLine, read_crontab
 from outlast._internal.deployment.formats.units import UNIT_DIRECTORIES, load_unit
 from outlast._internal.deployment.hosts import IGNORED_JOBS
 from outlast._internal.deployment.remote import ask, encoded
+from outlast._internal.deployment.timers import START_COMMANDS
 
 _TAKES_BACKUP: Final = re.compile(
     r"\b(pg_basebackup|barman-cloud-backup(?!-)|backup-push|pg_backup_start|pg_start_backup)\b"
@@ -26,6 +27,7 @@ _TAKES_BACKUP: Final = re.compile(
 )
 _ONLY_MENTIONS: Final = re.compile(r"\b(echo|printf|logger|[ep]?grep|pidof)[ \t][^\n|;&]*")
 _CRON_VARIABLE: Final = re.compile(r"\s*(\w+)\s*=")
+_CONTINUED_LINE: Final = re.compile(r"\A(?:.*\\\n)*.*")
 _PERIODIC: Final = re.compile(r"/etc/cron\.(hourly|daily|weekly|monthly)/")
 _IMPLICIT_VARIABLE: Final = re.compile(
     r"PATH|SHELL|HOME|LD_LIBRARY_PATH|(CRON_)?TZ|(PG|WAL[GE]_|BARMAN_|BACKUP_PATH|AWS_|AZURE_|GOOGLE_)\w*"
@@ -131,8 +133,10 @@ class BackupJobs:
                 assigned[variable[1]] = index
             elif code_of(line).strip():
                 variables = "\n".join(lines[own] for own in assigned.values())
-                if code := await self._add_needs(line, variables=variables):
-                    kept.add(index)
+                # cron joins no lines, but whoever wrote a backslash meant it to.
+                joined = _CONTINUED_LINE.findall("\n".join(lines[index:]))[0] if line.endswith("\\") else line
+                if code := await self._add_needs(joined, variables=variables):
+                    kept.update(range(index, index + joined.count("\n") + 1))
                     kept.update(own for name, own in assigned.items() if _is_needed(name, f"{line}\n{code}"))
         periodic = self._periodic_lines(lines) if path == "/etc/crontab" else set()
         if not kept and not periodic:
@@ -195,7 +199,7 @@ class BackupJobs:
             unit = load_unit(service, units, units.__getitem__, self._hostname)
             if unit is None:
                 continue
-            commands = unit.all("ExecCondition", "ExecStartPre", "ExecStart", "ExecStartPost")
+            commands = unit.all(*START_COMMANDS)
             commands += [f". {file.lstrip('-')}" for file in unit.all("EnvironmentFile")]
             variables = [f"{name}={value}" for name, value in unit.environment(lambda _path: "").items()]
             if await self._add_needs("\n".join(commands), unit.get("WorkingDirectory"), "\n".join(variables)):

@@ -6,14 +6,15 @@ import posixpath
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
+from pathlib import PurePosixPath
 from typing import Final
 
 from outlast._internal.deployment.collect.backup_jobs import appended_logs, takes_backup
 from outlast._internal.deployment.commands import code_of
-from outlast._internal.deployment.formats.units import Unit, command, load_unit
+from outlast._internal.deployment.formats.units import Unit, command, enabled_units, load_unit
 from outlast._internal.deployment.hosts import IGNORED_JOBS, Stack, StackHost
 from outlast._internal.deployment.red_hat import red_hat_hosts
-from outlast._internal.deployment.timers import HostTimer, timers_of
+from outlast._internal.deployment.timers import START_COMMANDS, HostTimer, timers_of
 from outlast._internal.places.as_written.production.cron_jobs import CronJob, cron_jobs
 
 PGBACKREST: Final = "pgBackRest"
@@ -112,8 +113,16 @@ def _jobs_of(host: StackHost, *, is_debian: bool) -> Iterator[BackupJob]:
     for job in cron_jobs(host, is_debian=is_debian):
         yield _as_observed(host, job.path, _of_cron(host, job))
     for timer in timers_of(host):
-        if timer.service:
-            yield _as_observed(host, timer.path, _of_timer(timer, timer.service))
+        # A timer without its service may have been meant for one with another name.
+        for service in [timer.service] if timer.service else _idle_services(host):
+            yield _as_observed(host, timer.path, _of_timer(timer, service))
+
+
+def _idle_services(host: StackHost) -> list[Unit]:
+    """Return the user's services that do not start at boot."""
+    names = {PurePosixPath(path).stem for path in host.matching("*.service") if host.origin_of(path)}
+    names -= set(enabled_units(host.files, host.text))
+    return [unit for name in sorted(names) if (unit := load_unit(name, host.files, host.text, host.name))]
 
 
 def _as_observed(host: StackHost, path: str, job: BackupJob) -> BackupJob:
@@ -128,9 +137,10 @@ def _as_observed(host: StackHost, path: str, job: BackupJob) -> BackupJob:
 def _of_cron(host: StackHost, job: CronJob) -> BackupJob:
     file = host.source(job.path).file
     place = f"{file}:{job.line}" if job.line else file
-    code = with_scripts(host, job.text)
+    text = re.sub(r"\$\{?(\w+)\}?", lambda name: job.variables.get(name[1], name[0]), job.text)
+    code = with_scripts(host, text)
     if job.stdin and not takes_backup(code):  # the backup may follow the %
-        code = with_scripts(host, f"{job.text} {' '.join(job.stdin.splitlines())}")
+        code = with_scripts(host, f"{text} {' '.join(job.stdin.splitlines())}")
     doubt = job.obstacle or _off_path(host, code, job.variables["PATH"]) or _log_doubt(host, job)
     doubt = doubt or _timing_doubt(job.text)
     remark = _CUT_COMMAND if job.stdin else ""
@@ -160,7 +170,7 @@ def _log_doubt(host: StackHost, job: CronJob) -> str:
 def _of_timer(timer: HostTimer, service: Unit) -> BackupJob:
     host, variables = timer.host, service.environment(timer.host.text)
     misplaced = [line.value for key, line in service.misplaced if key == "ExecStart"]
-    commands = [" ".join(command(line, variables)[1]) for line in (*timer.commands, *misplaced)]
+    commands = [" ".join(command(line, variables)[1]) for line in (*service.all(*START_COMMANDS), *misplaced)]
     code = with_scripts(host, "; ".join(commands))
     doubt = (
         timer.enabling_obstacle()

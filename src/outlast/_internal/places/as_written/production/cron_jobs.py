@@ -109,7 +109,16 @@ def _line_job(host: StackHost, path: str, crontab: Crontab, line: CronLine) -> C
     text = line.text if obstacle or line.command.startswith("-") else line.command
     if not obstacle and text != line.command:
         obstacle = f"line {line.number} does not name a user between the schedule and the command"
+    if line.text.endswith(" \\"):
+        text = _with_continuation(host.text(path), line.number)
+        obstacle = f"line {line.number} ends with a backslash, but cron does not continue it on the next"
     return CronJob(path, line.number, line.user, text, variables, is_debian, line.stdin, obstacle)
+
+
+def _with_continuation(text: str, number: int) -> str:
+    """Return a line together with those that a shell would join to it."""
+    rest = text.split("\n", number - 1)[-1]
+    return rest.replace("\\\n", "").partition("\n")[0]
 
 
 def _periodic_job(host: StackHost, path: str, *, is_debian: bool) -> CronJob:
