@@ -9,16 +9,21 @@ from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.haproxy import HaproxyBackend, setting_at
 from outlast._internal.results.history.features import FeatureKind, entry_name
+from outlast._internal.review.subjects import once_per_deployment
 
 
 def entries_defined_at(at: FileSetting, deployment: Deployment) -> tuple[str, ...]:
     """Return the names of the entries that a mistake in this line breaks."""
-    names = set()
+    return tuple(sorted(_entries_by_line(deployment).get((at.file, at.line), ())))
+
+
+@once_per_deployment
+def _entries_by_line(deployment: Deployment) -> dict[tuple[str, int | None], set[str]]:
+    names: dict[tuple[str, int | None], set[str]] = {}
     with skipping_unknown:
         for name, line in _definitions(deployment):
-            if (line.file, line.line) == (at.file, at.line):
-                names.add(name)
-    return tuple(sorted(names))
+            names.setdefault((line.file, line.line), set()).add(name)
+    return names
 
 
 def _definitions(deployment: Deployment) -> Iterator[tuple[str, FileSetting]]:

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from typing import Final, TypeVar
+from functools import wraps
+from typing import Any, Final, ParamSpec, TypeVar
+from weakref import WeakKeyDictionary
 
 from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.review.rule import Problem
 
 _Subject = TypeVar("_Subject")
+_Result = TypeVar("_Result")
+_Arguments = ParamSpec("_Arguments")
 _Check = Callable[[_Subject], Iterable[Problem]]
 
 
@@ -27,6 +31,28 @@ def for_each(
         return check_all
 
     return decorate
+
+
+def once_per_deployment(compute: Callable[_Arguments, _Result]) -> Callable[_Arguments, _Result]:
+    """Cache a function whose last argument is a deployment, so that checks of many hosts share its result."""
+    results: WeakKeyDictionary[Any, dict[tuple[object, ...], _Result]] = WeakKeyDictionary()
+
+    @wraps(compute)
+    def cached(*arguments: _Arguments.args, **options: _Arguments.kwargs) -> _Result:
+        known, key = results.setdefault(arguments[-1], {}), arguments[:-1]
+        if key not in known:
+            known[key] = compute(*arguments, **options)
+        return known[key]
+
+    return cached
+
+
+def grouped(subjects: Iterable[_Subject], key: Callable[[_Subject], str]) -> dict[str, list[_Subject]]:
+    """Return the subjects by a key, such as their host, in their order."""
+    groups: dict[str, list[_Subject]] = {}
+    for subject in subjects:
+        groups.setdefault(key(subject), []).append(subject)
+    return groups
 
 
 def known_to(test: Callable[[_Subject], object], subjects: Iterable[_Subject]) -> list[_Subject]:

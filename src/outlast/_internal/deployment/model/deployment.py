@@ -132,7 +132,15 @@ class Deployment:
 
     def hosts_with(self, file: str) -> list[str]:
         """Return the names of the hosts that have one of the user's files."""
-        return [host.name for host in self.stack.hosts if file in map(host.origin_of, host.files)]
+        return list(self._hosts_by_file.get(file, ()))
+
+    @cached_property
+    def _hosts_by_file(self) -> dict[str, list[str]]:
+        hosts: dict[str, list[str]] = {}
+        for host in self.stack.hosts:
+            for origin in {file.origin for file in host.files.values()}:
+                hosts.setdefault(origin, []).append(host.name)
+        return hosts
 
     @cached_property
     def services(self) -> list[HostService]:
@@ -192,7 +200,22 @@ class Deployment:
     def vrrp_peers(self) -> dict[VrrpInstance, list[VrrpInstance]]:
         """Each VRRP instance, mapped to the instances that compete for its addresses, including itself."""
         instances = [instance for keepalived in self.keepalived for instance in keepalived.instances]
-        return {instance: peers_of(instance, self.keepalived) for instance in instances}
+        # Instances with the same addresses and router ID have the same peers, unless one file has several.
+        known: dict[object, list[VrrpInstance]] = {}
+        peers = {}
+        for instance in instances:
+            key: object = instance
+            if len(instance.keepalived.instances) == 1 and instance.addresses:
+                key = frozenset(instance.addresses), instance.settings["virtual_router_id"].text
+            if key not in known:
+                known[key] = peers_of(instance, self.keepalived)
+            peers[instance] = known[key]
+        return peers
+
+    @property
+    def vrrp_groups(self) -> list[list[VrrpInstance]]:
+        """The distinct lists in ``vrrp_peers``."""
+        return list({id(peers): peers for peers in self.vrrp_peers.values()}.values())
 
     @cached_property
     def pgbouncer(self) -> list[PgbouncerConfig]:

@@ -41,9 +41,16 @@ def host_entries(host: StackHost) -> Iterator[HostEntry]:
 def misplaced_entries(stack: Stack, host: StackHost) -> Iterator[HostEntry]:
     """Yield the entries for one of the cluster's hosts that has none of the addresses which the file gives it."""
     entries = [entry for entry in host_entries(host) if not entry.address.is_loopback]
+    if not entries:
+        return
+    by_name: dict[str, list[HostEntry]] = {}
+    for entry in entries:
+        by_name.setdefault(entry.name, []).append(entry)
+    by_address: dict[str, list[str]] = {}
+    for name, address in stack.names.items():
+        by_address.setdefault(address, []).append(name)
     for other in stack.hosts:
-        names = {other.name, *(name for name, address in stack.names.items() if address == other.address)}
-        for name in sorted(map(str.lower, names)):
-            own = [entry for entry in entries if entry.name == name]
+        for name in sorted(map(str.lower, {other.name, *by_address.get(other.address, ())})):
+            own = by_name.get(name, [])
             if not any(entry.address == interface.ip for entry in own for interface in other.addresses):
                 yield from own

@@ -31,6 +31,8 @@ from outlast._internal.deployment.services import STORES, configured_services, r
 from outlast._internal.deployment.stack.patches import created_files
 from outlast._internal.deployment.stack.version_listing import note_unlisted_patroni, read_versions
 
+HOSTS_MAX: Final = 100
+"""The most hosts that have a directory of their own."""
 FILES_MAX: Final = 5000
 BYTES_MAX: Final = 256 << 20
 """The largest total size of one host's files, in bytes. `FILES_MAX` limits their number."""
@@ -52,6 +54,7 @@ def read_directory(path: str, *, for_review: bool = False) -> Stack:
     if not _is_inside(root / "hosts", root):
         raise ConfigError(OUTSIDE, file=str(root / "hosts"))
     listing = Source.read(str(root / "hosts"))
+    _require_few_hosts(root, listing)
     for number, line in enumerate(listing.text.splitlines(), start=1):
         _read_line(stack, At(listing.file, number, ""), line, for_review=for_review)
     listed = {*stack.names, *(host.name for host in stack.hosts)}
@@ -84,6 +87,19 @@ def read_directory(path: str, *, for_review: bool = False) -> Stack:
         stack.observed.hosts = [host for host in stack.observed.hosts if host.name in names]
     _note_strays(stack)
     return stack
+
+
+def _require_few_hosts(root: Path, listing: Source) -> None:
+    """Raise ConfigError if too many lines name a directory, before any host's files are read."""
+    entries = (line.partition("#")[0].split() for line in listing.text.splitlines())
+    directories = {path.name for path in root.iterdir() if os.path.isdir(path)}  # noqa: PTH112 - as in _read_host
+    count = sum(not directories.isdisjoint(entry[1:]) for entry in entries)
+    if count > HOSTS_MAX:
+        raise ConfigError(
+            f"a directory can have at most {HOSTS_MAX} hosts, and this one has {count}",
+            file=listing.file,
+            hint="give each cluster a directory of its own, with only its servers, DCS and proxies",
+        )
 
 
 def _read_shared_file(stack: Stack, path: Path) -> HostFile | None:

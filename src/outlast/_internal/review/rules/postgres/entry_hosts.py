@@ -14,9 +14,11 @@ from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.model.admission import asks_for_password
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.haproxy import HaproxyConfig, setting_at
+from outlast._internal.deployment.model.keepalived import VrrpInstance
 from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig, PooledDatabase
 from outlast._internal.results.history.duties import SERVES
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
+from outlast._internal.review.subjects import grouped, once_per_deployment
 
 _POOLERS: Final = "*/etc/pgbouncer/pgbouncer.ini"
 _PRIMARY: Final = "the primary"
@@ -55,15 +57,25 @@ def _haproxy_routes(haproxy: HaproxyConfig, address: str) -> Iterator[EntryRoute
             yield route
 
 
+@once_per_deployment
+def _proxies_by_host(deployment: Deployment) -> dict[str, list[HaproxyConfig]]:
+    return grouped(deployment.haproxy, lambda haproxy: haproxy.service.host.name)
+
+
+@once_per_deployment
+def _poolers_by_host(deployment: Deployment) -> dict[str, list[PgbouncerConfig]]:
+    return grouped(deployment.pgbouncer, lambda pooler: pooler.host_name)
+
+
 def _routes_of(host: str, address: str, deployment: Deployment) -> Iterator[EntryRoute]:
     """Yield where each of a host's ports at ``address`` sends clients, as far as the files show.
 
     HAProxy ports that the host's own PgBouncer connects to are omitted, because clients enter through PgBouncer's
     port.
     """
-    proxies = [haproxy for haproxy in deployment.haproxy if haproxy.service.host.name == host]
+    proxies = _proxies_by_host(deployment).get(host, [])
     inner_ports = set()
-    for pooler in (pooler for pooler in deployment.pgbouncer if pooler.host_name == host):
+    for pooler in _poolers_by_host(deployment).get(host, ()):
         for database in pooler.databases.values():
             target = deployment.addresses.machine(database.host)
             if target != "localhost" and deployment.addresses.hosts.get(target) != host:
@@ -101,18 +113,27 @@ def check_entry_routes(deployment: Deployment) -> Iterator[Problem]:
     """
     for instance, peers in deployment.vrrp_peers.items():
         host = instance.keepalived.host_name
-        others = [peer.keepalived.host_name for peer in peers if peer is not instance]
         for address in instance.addresses:
-            for_writes = {
-                (route.port, route.database): route.host
-                for other in others
-                for route in _routes_of(other, address, deployment)
-                if route.leads_to == _PRIMARY
-            }
             for route in _routes_of(host, address, deployment):
-                if route.leads_to == _STANDBY and (writer := for_writes.get((route.port, route.database))):
+                if route.leads_to == _STANDBY and (
+                    writer := _other_writer(route, address, peers, deployment)
+                ):
                     words = {"port": route.port, "host": host, "other": writer, "address": address}
                     yield Problem(route.at, words, is_certain=deployment.stack.is_by_host)
+
+
+def _other_writer(route: EntryRoute, address: str, peers: list[VrrpInstance], deployment: Deployment) -> str:
+    """Return the last other host on which a route's port and database lead to the primary, or ""."""
+    for host in (peer.keepalived.host_name for peer in reversed(peers)):
+        if host != route.host and (route.port, route.database) in _write_entries(host, address, deployment):
+            return host
+    return ""
+
+
+@once_per_deployment
+def _write_entries(host: str, address: str, deployment: Deployment) -> set[tuple[int, str]]:
+    routes = _routes_of(host, address, deployment)
+    return {(route.port, route.database) for route in routes if route.leads_to == _PRIMARY}
 
 
 @ReviewRule(
@@ -147,17 +168,20 @@ def check_entry_poolers(deployment: Deployment) -> Iterator[Problem]:
         return
     for instance, peers in deployment.vrrp_peers.items():
         host = instance.keepalived.host_name
-        others = [peer.keepalived.host_name for peer in peers if peer is not instance]
-        own_ports = {pooler.listen_port for pooler in deployment.pgbouncer if pooler.host_name == host}
+        own_ports = {pooler.listen_port for pooler in _poolers_by_host(deployment).get(host, ())}
         for at, address in zip(instance.virtual_addresses, instance.addresses, strict=True):
-            ports = [_pooled_write_ports(other, address, deployment) for other in others]
-            for port in sorted(set.intersection(*ports) - own_ports if ports else ()):
-                yield Problem(at, {"host": host, "address": address, "port": port, "other": others[0]})
+            others = (peer.keepalived.host_name for peer in peers if peer is not instance)
+            if (first := next(others, None)) is None:
+                continue
+            missing = _pooled_write_ports(first, address, deployment) - own_ports
+            for other in others if missing else ():
+                missing &= _pooled_write_ports(other, address, deployment)
+            for port in sorted(missing):
+                yield Problem(at, {"host": host, "address": address, "port": port, "other": first})
 
 
 def _pooled_write_ports(host: str, address: str, deployment: Deployment) -> set[int]:
-    routes = _routes_of(host, address, deployment)
-    return {route.port for route in routes if route.database and route.leads_to == _PRIMARY}
+    return {port for port, database in _write_entries(host, address, deployment) if database}
 
 
 @ReviewRule(

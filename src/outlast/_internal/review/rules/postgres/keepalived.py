@@ -73,6 +73,14 @@ def _compared(
     return [replace(setting, value=effective(peer)) for peer, setting in zip(peers, settings, strict=True)]
 
 
+def _addresses_of(peers: list[VrrpInstance]) -> dict[str, FileSetting]:
+    return {
+        address: at
+        for peer in peers
+        for at, address in zip(peer.virtual_addresses, peer.addresses, strict=True)
+    }
+
+
 def _router_id(instance: VrrpInstance) -> int | None:
     return int(number_of(instance.settings["virtual_router_id"])) or None
 
@@ -95,7 +103,7 @@ def _router_id(instance: VrrpInstance) -> int | None:
 )
 def check_router_ids(deployment: Deployment) -> Iterator[Problem]:
     """Report instances that share an address but have different values of ``virtual_router_id``."""
-    for peers in deployment.vrrp_peers.values():
+    for peers in deployment.vrrp_groups:
         settings = _compared(peers, "virtual_router_id", _router_id)
         for problem in differing(settings, adopts=True):
             usual = max(
@@ -123,7 +131,7 @@ def check_router_ids(deployment: Deployment) -> Iterator[Problem]:
 )
 def check_adverts(deployment: Deployment) -> Iterator[Problem]:
     """Report peers that disagree on the VRRP version or, in version 2, on the advert interval or authentication."""
-    for peers in deployment.vrrp_peers.values():
+    for peers in deployment.vrrp_groups:
         # The finding is uncertain if a file is missing, because that file may hold global_defs.
         is_certain = all(peer.keepalived.global_settings.root.is_certain for peer in peers)
         compared = [_compared(peers, "version", lambda peer: peer.version)]
@@ -183,14 +191,10 @@ def check_lone_addresses(deployment: Deployment) -> Iterator[Problem]:
 )
 def check_missing_addresses(deployment: Deployment) -> Iterator[Problem]:
     """Report an instance that lacks one of its peers' addresses, unless another instance on the same host has it."""
+    shared = {id(peers): _addresses_of(peers) for peers in deployment.vrrp_groups}
     for instance, peers in deployment.vrrp_peers.items():
         own = {address for other in instance.keepalived.instances for address in other.addresses}
-        missing = {
-            address: at
-            for peer in peers
-            for at, address in zip(peer.virtual_addresses, peer.addresses, strict=True)
-            if address not in own
-        }
+        missing = {address: at for address, at in shared[id(peers)].items() if address not in own}
         for address, at in missing.items():
             is_certain = instance.keepalived.global_settings.root.is_certain
             words = {"address": address, "other": at.file}

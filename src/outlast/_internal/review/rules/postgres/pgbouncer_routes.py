@@ -18,6 +18,7 @@ from outlast._internal.deployment.model.pgbouncer import PgbouncerConfig, Pooled
 from outlast._internal.results.history.duties import SERVES
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.postgres.haproxy.nodes import candidates, is_main
+from outlast._internal.review.subjects import grouped, once_per_deployment
 
 _DATABASE: Final = "* = host=127.0.0.1 port=5432"
 _LOOPBACK: Final = re.compile(r"localhost|127\.[\d.]+|::1")
@@ -28,9 +29,12 @@ def _readable_poolers(deployment: Deployment) -> list[PgbouncerConfig]:
 
 
 def _nodes_beside(pooler: PgbouncerConfig, deployment: Deployment) -> list[DatabaseNode]:
-    if not pooler.host_name:
-        return []
-    return [node for node in deployment.nodes if node.port and node.parameters.host == pooler.host_name]
+    return _nodes_by_host(deployment).get(pooler.host_name, []) if pooler.host_name else []
+
+
+@once_per_deployment
+def _nodes_by_host(deployment: Deployment) -> dict[str, list[DatabaseNode]]:
+    return grouped((node for node in deployment.nodes if node.port), lambda node: node.parameters.host)
 
 
 def _is_placed(pooler: PgbouncerConfig, deployment: Deployment) -> bool:
@@ -48,21 +52,33 @@ def _write_address(pooler: PgbouncerConfig, deployment: Deployment) -> str:
     """
     if not pooler.is_complete:
         return ""
+    return _write_addresses(deployment).get((pooler.host_name, pooler.listen_port), "")
+
+
+@once_per_deployment
+def _write_addresses(deployment: Deployment) -> dict[tuple[str, int | None], str]:
+    """Return the addresses to which an HAProxy certainly sends writes, by the node's host and the pooler's port."""
+    addresses: dict[tuple[str, int | None], str] = {}
     for haproxy in deployment.haproxy:
-        outcomes = (haproxy, *haproxy.alternatives)
-        addresses = [_dialled_address(outcome, pooler, deployment) for outcome in outcomes]
-        if all(addresses) and haproxy.has_all_alternatives:
-            return addresses[0]
-    return ""
+        first, *others = (
+            _dialled_addresses(outcome, deployment) for outcome in (haproxy, *haproxy.alternatives)
+        )
+        for place, address in first.items() if haproxy.has_all_alternatives else ():
+            if address and all(other.get(place) for other in others):
+                addresses.setdefault(place, address)
+    return addresses
 
 
-def _dialled_address(haproxy: HaproxyConfig, pooler: PgbouncerConfig, deployment: Deployment) -> str:
+def _dialled_addresses(haproxy: HaproxyConfig, deployment: Deployment) -> dict[tuple[str, int | None], str]:
+    addresses: dict[tuple[str, int | None], str] = {}
     for backend, server, node in candidates(haproxy, deployment):
-        is_beside = node in _nodes_beside(pooler, deployment) and server.host == server.database_host
-        is_dialled = is_beside and server.is_certain and server.port == pooler.listen_port != node.port
+        is_beside = node.port and node.parameters.host and server.host == server.database_host
+        is_dialled = is_beside and server.is_certain and server.port != node.port
         if is_dialled and backend.selects_primary and is_main(backend, haproxy):
-            return deployment.addresses.machine(server.host)
-    return ""
+            addresses.setdefault(
+                (node.parameters.host, server.port), deployment.addresses.machine(server.host)
+            )
+    return addresses
 
 
 def _fixed_node(

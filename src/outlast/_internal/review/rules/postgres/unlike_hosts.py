@@ -6,7 +6,7 @@ They find differences that drills miss, for example because only clients that th
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import permutations, product
+from itertools import product
 from typing import Final
 
 from outlast._internal.deployment.formats.hba import REPLICATION, HbaRule
@@ -98,7 +98,11 @@ def check_restarts(deployment: Deployment) -> Iterator[Problem]:
 def check_entries(deployment: Deployment) -> Iterator[Problem]:
     """Report PgBouncers whose databases or users differ between hosts. Only a file's first difference is reported."""
     problems: dict[str, Problem] = {}
-    for pooler, other in permutations(_local_poolers(deployment), 2):
+    poolers = _local_poolers(deployment)
+    distinct: dict[object, PgbouncerConfig] = {}
+    for pooler in poolers:
+        distinct.setdefault((tuple(pooler.databases), tuple(pooler.listed_users.items())), pooler)
+    for pooler, other in product(poolers, distinct.values()):
         for at, problem, entry in _differences(pooler, other):
             words = {"problem": problem, "entry": entry, "other": other.host_name}
             problems.setdefault(at.file, Problem(at, words, unless_reported=[at]))

@@ -5,9 +5,10 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Iterator
-from itertools import product
+from itertools import islice, product
 from typing import Final
 
+from outlast._internal.base.wording import plural
 from outlast._internal.deployment.formats.addresses import is_address
 from outlast._internal.deployment.formats.haproxy.editor import copy_server, remove_option, replace_text
 from outlast._internal.deployment.formats.haproxy.sections import Server
@@ -36,6 +37,8 @@ name: reports1
 restapi: {listen: "10.0.1.1:8008"}
 etcd3: {hosts: "10.0.1.7:2379,10.0.1.8:2379,10.0.1.9:2379"}
 postgresql: {listen: "10.0.1.1:5432", data_dir: /srv/data, authentication: {replication: {username: replicator}}}"""
+_NAMED_MAX: Final = 5
+"""The most missing nodes of one backend that get a finding each."""
 _CANNOT_WRITE: Final = "Clients cannot write while {node} is the primary."
 
 
@@ -108,7 +111,8 @@ def _is_disputed(
     name="haproxy-missing-server",
     title="HAProxy does not list a node that can become the primary",
     severity="error",
-    summary="{backend} has no server line for {node} ({host})",
+    summary="{backend} has no server line for {node} ({host}){more}",
+    usual_words={"more": ""},
     consequence=_CANNOT_WRITE,
     correction="Add a server line for {node}.",
     source='HAProxy configuration manual, "server": it connects only to the servers that a backend lists',
@@ -124,18 +128,19 @@ def check_missing_servers(haproxy: HaproxyConfig, deployment: Deployment) -> Ite
     for backend in haproxy.write_backends:
         if haproxy.is_for_one_node(backend):
             continue
-        for node in _missing_nodes(backend, haproxy, deployment):
-            is_disputed = any(
-                _is_disputed(backend, server, haproxy, deployment) for server in backend.servers
-            )
-            if is_disputed or _misaddressed(backend, node):
-                continue
+        if any(_is_disputed(backend, server, haproxy, deployment) for server in backend.servers):
+            continue
+        missing = _missing_nodes(backend, haproxy, deployment)
+        named = list(islice((node for node in missing if not _misaddressed(backend, node)), _NAMED_MAX))
+        for node in named:
             fix = _server_like(*_listed_nodes(backend, haproxy, deployment).popitem(), node, deployment)
             if any(node.is_named(server.name) for server in backend.servers):
                 fix = None  # HAProxy rejects a second server of that name
             is_used = is_main(backend, haproxy) or (backend.selects_primary and bool(backend.ports))
             is_certain = is_used and not _strays(backend, haproxy, deployment)
             words = {"backend": backend.name, "node": node.label, "host": node.host}
+            if len(named) == _NAMED_MAX < len(missing) and node is named[-1]:
+                words["more"] = f", nor for {plural(len(missing) - _NAMED_MAX, 'more node')}"
             yield Problem(setting_at(backend.section.at), words, fix, is_certain)
 
 

@@ -10,16 +10,29 @@ from outlast._internal.deployment.formats.haproxy.sections import Server
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.haproxy import HaproxyBackend, HaproxyConfig
 from outlast._internal.deployment.model.nodes import DatabaseNode
+from outlast._internal.review.subjects import once_per_deployment
 
 
 def node_of(server: Server, deployment: Deployment) -> DatabaseNode | None:
     """Return the database node that an HAProxy ``server`` line leads to, or None if the user's files do not show it."""
     host, name = map(deployment.addresses.machine, (server.database_host, server.host))
-    nodes = [node for node in deployment.nodes if node.host == host] if host else []
+    by_host, by_name = _node_index(deployment)
+    nodes = by_host.get(host, []) if host else []
     if len(nodes) > 1:
         nodes = [node for node in nodes if node.port == server.port]
-    nodes = nodes or [node for node in deployment.nodes if node.is_named(name)]
-    return nodes[0] if nodes else None
+    return nodes[0] if nodes else by_name.get(name)
+
+
+@once_per_deployment
+def _node_index(deployment: Deployment) -> tuple[dict[str, list[DatabaseNode]], dict[str, DatabaseNode]]:
+    """Return the nodes by their host, and the first node of each name."""
+    by_host: dict[str, list[DatabaseNode]] = {}
+    by_name: dict[str, DatabaseNode] = {}
+    for node in deployment.nodes:
+        by_host.setdefault(node.host, []).append(node)
+        if isinstance(node.name, str):
+            by_name.setdefault(node.name, node)
+    return by_host, by_name
 
 
 def servers_by_node(
