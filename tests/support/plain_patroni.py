@@ -79,7 +79,6 @@ class PlainPatroni:
                     "driver": "testing",
                     "device": str(self.device(node)),
                 },
-                "tags": own.get("standby_tags", {}) if node != NODES[0] else {},
             }
             (folder / f"{node}.yml").write_text(yaml.safe_dump(document, sort_keys=False))
 

@@ -95,23 +95,21 @@ CLUSTERS: dict[str, tuple[dict[str, Any], dict[str, Any], list[Case]]] = {
         {},
         [Case("sync_strict", Kind.LOST_WRITES), Case("sync", Kind.LOST_WRITES)],
     ),
-    "tags": (
+    "failover": (
         REWIND,
-        {"standby_tags": {"nofailover": True}},
+        {},
         [
-            Case("nofailover", Kind.NO_FAILOVER),
             Case("primary_start_timeout", Kind.NO_FAILOVER, "restarted-in-place"),
             Case("max_standby_streaming_delay", Kind.NO_FAILOVER, "replay-blocked"),
             Case("check_timeline", Kind.NO_REJOIN, failure="stale-node-boots-first"),
             Case("wal_retrieve_retry_interval", Kind.NO_REJOIN, "old-timeline-from-archive"),
         ],
     ),
-    "priority": (REWIND, {"standby_tags": {"failover_priority": 0}}, [Case("priority", Kind.NO_FAILOVER)]),
 }
 NOT_APPLIED = {"for_lost_writes", "faster_standby_loss", "sync_on", "faster_route"}
 """Shared methods. Patroni replaces the first three, and the steps for the proxies are marked as untested."""
-CLUSTER_FILE_KEYS = ("nodes.{index}.priority", "patroni.postgresql.parameters.{name}")
-"""Spellings that an import of patroni.yml does not use. The clusters priority and durability take the same steps."""
+CLUSTER_FILE_KEYS = ("patroni.postgresql.parameters.{name}",)
+"""Spellings that an import of patroni.yml does not use. The cluster durability takes the same steps."""
 
 
 @pytest.fixture(autouse=True)

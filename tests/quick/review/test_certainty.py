@@ -57,7 +57,7 @@ def corrections(items, rule):
 def test_manual_failover_is_right_if_pgpool_promotes(command, expected):
     items = review("repmgr pair", MANUAL, ("pgpool.conf", "", f"failover_command = '{command}'"))
     assert severities(items, "no-candidate") == expected
-    assert bool(corrected_files(["."])) == bool(expected)
+    assert corrected_files(["."]) == {}
 
 
 @pytest.mark.parametrize(

@@ -57,8 +57,6 @@ def errors(paths):
         (("db3*", "listen: 10.0.0.3", "listen: 10.0.0.2"), "listen-address", 17),
         (("db3*", "false", "'No'"), "patroni-quoted-tag", 31),
         (("db[23]*", "nofailover: false", "nosync: true"), "no-candidate", 31),
-        (("db[23]*", "nofailover: false", 'nofailover: "true"'), "no-candidate", 31),
-        (("db[23]*", "nofailover: false", "failover_priority: 0"), "no-candidate", 31),
     ],
 )
 def test_an_error_is_named_on_its_line_and_corrected(tmp_path, change, rule, line):
@@ -69,6 +67,13 @@ def test_an_error_is_named_on_its_line_and_corrected(tmp_path, change, rule, lin
     for file, content in corrected_files(paths).items():
         Path(file).write_bytes(content)
     assert errors(paths) == []
+
+
+@pytest.mark.parametrize("tag", ['nofailover: "true"', "failover_priority: 0"])
+def test_a_bar_on_every_standby_is_named_on_its_line_but_left_to_the_user(tmp_path, tag):
+    paths = write(tmp_path, ("db[23]*", "nofailover: false", tag))
+    assert {(item.rule, item.line) for item in errors(paths)} == {("no-candidate", 31)}
+    assert corrected_files(paths) == {}
 
 
 @pytest.mark.parametrize(

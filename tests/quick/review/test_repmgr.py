@@ -90,12 +90,10 @@ def test_missing_quotes_are_an_error_only_with_repmgr_5(line, severity):
     assert {(item.line, item.severity) for item in items_of("syntax")} == {(8, severity)}
 
 
-def test_a_shared_mistake_that_bars_every_node_is_corrected():
+def test_a_priority_that_bars_every_node_is_an_error_that_is_left_to_the_user():
     write("repmgr", "priority=0")
     assert {item.severity for item in items_of("no-candidate")} == {"error"}
-    for file, content in corrected_files(["."]).items():
-        Path(file).write_bytes(content)
-    assert items_of("no-candidate") == []
+    assert corrected_files(["."]) == {}
 
 
 def test_the_slowest_node_sets_the_downtime_limit():

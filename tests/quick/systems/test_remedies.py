@@ -72,20 +72,8 @@ def test_every_remedy_gives_another_legal_cluster_and_states_its_cost(preset: st
             FindingKind.NO_REJOIN,
             {"patroni.postgresql.use_pg_rewind": True},
         ),
-        (
-            ("patroni", "nodes=[a, {name: b, tags: {nofailover: true}}]"),
-            "primary-power-off",
-            FindingKind.NO_FAILOVER,
-            {"nodes.1.tags.nofailover": False},
-        ),
         (("pg_auto_failover", "sync=off"), "primary-partition", TWO, {"sync": "on"}),
         (("repmgr-witness",), "witness-sees-primary", TWO, {"repmgr.primary_visibility_consensus": True}),
-        (
-            ("repmgr", "repmgr.failover=manual"),
-            "primary-power-off",
-            FindingKind.NO_FAILOVER,
-            {"repmgr.failover": "automatic"},
-        ),
         (("pgpool",), "balancer-loses-primary", LOST, {"pgpool.primary_lease": 5}),
     ],
 )
@@ -174,3 +162,20 @@ def test_a_data_directory_is_erased_only_if_nothing_else_explains_a_failed_rewin
     erasing = [remedy.erases_data for remedy in remedies if "remove_data_directory" in str(remedy.settings)]
 
     assert erasing == ([True] if cause == "rewind-failed" else [])
+
+
+@pytest.mark.parametrize(
+    ("preset", "bar"),
+    [
+        ("patroni", "nodes=[a, {name: b, tags: {nofailover: true}}]"),
+        ("pg_auto_failover", "nodes=[a, {name: b, priority: 0}]"),
+        ("repmgr", "repmgr.failover=manual"),
+    ],
+)
+def test_a_bar_on_promotion_gets_advice_instead_of_a_remedy(preset: str, bar: str) -> None:
+    spec = load_cluster(preset, [bar])
+    found = symptom(spec, "primary-power-off", FindingKind.NO_FAILOVER)
+    keys = [key for remedy in system(preset).remedies(spec, found) for key in remedy.settings]
+
+    assert not [key for key in keys if key.startswith("nodes.") or key == "repmgr.failover"]
+    assert "Unless that is intended" in system(preset).advice(spec, found)

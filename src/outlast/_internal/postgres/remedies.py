@@ -124,6 +124,11 @@ class RemedyCatalog:
             return ""
         if len(self.spec.nodes) == 1:
             return "Add a standby. A single-node cluster cannot fail over."
+        if kind is FindingKind.NO_FAILOVER and not self.has_candidate():
+            return (
+                "Your settings bar every standby from automatic promotion. Unless that is intended, lift the bar on "
+                "one that can handle the primary's load, and that does not delay its replay."
+            )
         if self.intended_wait():
             return (
                 "Add a redundant network path for replication, and alert on commits that wait for a standby. "
@@ -210,12 +215,10 @@ class RemedyCatalog:
     def for_no_failover(self) -> Iterator[Remedy]:
         """Yield remedies that allow a standby to be promoted."""
         yield from self.unblocked_replay()
-        standbys = [(index, node) for index, node in enumerate(self.spec.nodes) if node.role == "standby"]
-        if standbys and all(node.priority == 0 for _, node in standbys):
-            index, node = standbys[0]
-            yield Remedy(
-                {f"nodes.{index}.priority": 1}, f"{node.name} must be able to handle the primary's load."
-            )
+
+    def has_candidate(self) -> bool:
+        """Return whether the settings let a standby be promoted. No remedy changes them, as they may be intended."""
+        return any(node.role == "standby" and node.priority != 0 for node in self.spec.nodes)
 
     def for_no_rejoin(self) -> Iterator[Remedy]:
         """Yield remedies that allow a node to rejoin as a standby."""

@@ -10,6 +10,9 @@ from outlast._internal.deployment.backup_directory import CHECK_FIRST
 from outlast._internal.deployment.formats.settings import Edit, FileSetting
 from outlast._internal.deployment.formats.unknown import is_known, skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.key_spaces import NOT_HOST_BY_HOST
+from outlast._internal.deployment.model.nodes import DatabaseNode
+from outlast._internal.deployment.model.parameters import LIMIT_ORDER, STANDBY_LIMITS
 from outlast._internal.deployment.templates import naming_template
 from outlast._internal.results.history.duties import SERVES
 from outlast._internal.results.history.review import ReviewItem
@@ -17,11 +20,10 @@ from outlast._internal.review.catalog import all_checks
 from outlast._internal.review.entries import entries_defined_at
 from outlast._internal.review.rule import Problem, ReviewRule
 from outlast._internal.review.rules.deployment.shared import SYNTAX
+from outlast._internal.review.subjects import grouped, once_per_deployment
 from outlast._internal.review.unknowns import may_be_scripted, with_unknown_values
 
-_RESTART: Final = "This setting needs a restart, standbys first."
 _RELOAD_POSTGRES: Final = "Then reload PostgreSQL."
-_RESTART_POSTGRES: Final = "Then restart PostgreSQL, standbys first."
 _REGISTER: Final = "Then register the node again with --force, and restart repmgrd."
 _RESTART_PGBOUNCER: Final = "This setting needs a restart of PgBouncer, which drops its clients."
 _PGBOUNCER_READS_ONCE: Final = ("listen_", "unix_socket_", "pkt_buf", "so_reuseport", "disable_pqexec")
@@ -40,6 +42,8 @@ _ROLLOUTS: Final = {
     "patroni bootstrap": "This affects only a new cluster.",
     "patroni watchdog": "Do not reload Patroni, because that can demote the primary. Restart it on the standbys, "
     "switch over, and restart it on the former primary.",
+    "patroni scope": NOT_HOST_BY_HOST,
+    "patroni namespace": NOT_HOST_BY_HOST,
     "patroni": "Then reload Patroni, as with patronictl reload SCOPE.",
     "pg_autoctl": f"{CHECK_FIRST} Then run pg_autoctl reload.",
     "formation": "Make the change with pg_autoctl set.",
@@ -119,9 +123,14 @@ def item_of(rule: ReviewRule, problem: Problem, deployment: Deployment) -> Revie
 
 def _hosts_of(problem: Problem, deployment: Deployment) -> tuple[str, ...]:
     """Return the hosts that have a problem's file, and the host of the node that it names."""
-    named = [node.host for node in deployment.nodes if node.label == problem.words.get("node")]
+    named = [node.host for node in _nodes_by_label(deployment).get(str(problem.words.get("node")), ())]
     hosts = [*deployment.hosts_with(problem.at.file), *map(deployment.addresses.hosts.get, named)]
     return tuple(dict.fromkeys(filter(None, hosts)))
+
+
+@once_per_deployment
+def _nodes_by_label(deployment: Deployment) -> dict[str, list[DatabaseNode]]:
+    return grouped(deployment.nodes, lambda node: node.label)
 
 
 def _rollout(rule: ReviewRule, at: FileSetting) -> list[str]:
@@ -130,4 +139,8 @@ def _rollout(rule: ReviewRule, at: FileSetting) -> list[str]:
     step = usual if rule.rollout is None else rule.rollout
     if not rule.needs_restart:
         return [step]
-    return [_RESTART_POSTGRES] if step == _RELOAD_POSTGRES else [step, _RESTART]
+    is_limit = at.key.rpartition(".")[2].lower() in STANDBY_LIMITS
+    order = LIMIT_ORDER if is_limit else "standbys first"
+    if step == _RELOAD_POSTGRES:
+        return [f"Then restart PostgreSQL, {order}."]
+    return [step, f"This setting needs a restart, {order}."]

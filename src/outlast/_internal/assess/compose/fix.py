@@ -27,6 +27,7 @@ from outlast._internal.deployment.formats.yaml import read_yaml
 from outlast._internal.deployment.formats.yaml_editing import with_block, with_values
 from outlast._internal.deployment.hosts import FORMATION_FILE, LIVE_SETTINGS, VERSIONS_FILE
 from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.rollout import RolloutOrder, rollout_order
 from outlast._internal.deployment.stack.patches import patched, relative_name
 from outlast._internal.places.as_written.reading.reader import stack_of
 from outlast._internal.places.as_written.remedies.unit_fixes import RESTART_POLICY
@@ -82,6 +83,7 @@ class ProjectFix:
             fix's settings with this reason.
         start_error: Why a test copy of the project failed with this fix, or "". No further copy is then started with
             the fix.
+        order: The order in which the running containers can take the change.
     """
 
     files: dict[Path, bytes] = field(default_factory=dict)
@@ -97,10 +99,13 @@ class ProjectFix:
     patronictl: Sequence[str] = ("exec", "SERVICE", "patronictl")
     obstacle: str = ""
     start_error: str = ""
+    order: RolloutOrder = field(default_factory=RolloutOrder)
 
     def changes(self) -> tuple[ConfigChange, ...]:
         """Return the diffs of the project's files, followed by the steps with which the user rolls the fix out."""
         steps = [_NOT_BUILT] if self.misses_image else []
+        if self.order.warning:
+            return (*self.diffs, ConfigChange("", "", (*steps, self.order.warning)))
         if self.diffs or self.dynamic:
             steps += (text if text.startswith(FIRST) else f"{FIRST} {text}" for text in self.rollout.cautions)
         for change in self.autoctl:
@@ -180,6 +185,7 @@ def project_fix(
     old, new = (Deployment.of(stack_of(cluster)) for cluster in (spec, fixed))
     dynamic = changed_keys(old.patroni.dynamic.document, new.patroni.dynamic.document)
     fix = ProjectFix(dynamic=dynamic, autoctl=autoctl_changes(old, new, containers), rollout=rollout)
+    fix.order = rollout_order(old, new)
     edits, drop_ins = LineEdits(), dict[str, dict[str, str]]()
     if node := next((member for member in members if "patroni" in member.programs), None):
         command = patronictl_command(node.programs["patroni"])

@@ -10,6 +10,16 @@ from outlast._internal.deployment.formats.settings import FileSetting, FileSetti
 from outlast._internal.deployment.model.nodes import DatabaseNode
 from outlast._internal.deployment.model.parameter_types import parameter_types
 
+STANDBY_LIMITS: Final = (
+    "max_connections",
+    "max_worker_processes",
+    "max_wal_senders",
+    "max_prepared_transactions",
+    "max_locks_per_transaction",
+)
+"""The parameters that must be at least as high on a standby as on its primary."""
+LIMIT_ORDER: Final = "the primary first if the value falls, and the standbys first if it rises"
+"""The order of restarts for one of ``STANDBY_LIMITS``, for advice that does not know the running value."""
 _DEFAULTS: Final = {
     "archive_mode": "off",
     "checkpoint_timeout": "5min",

@@ -14,6 +14,7 @@ from outlast._internal.lab.hosts.base import Host, ProcessInfo
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.supervisor import supervised_task
 from outlast._internal.lab.interfaces.wait import stop_polling
+from outlast._internal.results.checkers.causes.separate_locks import LOCK_LOG
 from outlast._internal.results.history.history import LogExcerpt
 from outlast._internal.results.history.log_text import LineGroups
 
@@ -35,6 +36,15 @@ class ShowsWaits(Protocol):
 
 
 @runtime_checkable
+class ShowsLocks(Protocol):
+    """A cluster that can see where each node's manager keeps the leader lock."""
+
+    async def separate_lock(self, node: str, processes: Sequence[ProcessInfo]) -> str | None:
+        """Return where a node's running manager keeps the lock, or None unless another's keeps it elsewhere."""
+        ...
+
+
+@runtime_checkable
 class _ListsProcesses(Protocol):
     """A cluster that lists its nodes' processes itself, because ``Host.processes`` is not available on its hosts."""
 
@@ -46,6 +56,7 @@ class ProcessWatch:
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
+        self._locks = cluster if isinstance(cluster, ShowsLocks) else None
         self._groups = LineGroups()
 
     def lines(self) -> tuple[LogExcerpt, ...]:
@@ -73,6 +84,10 @@ class ProcessWatch:
             return await self._cluster.processes_on(host.name)
         return await host.processes()
 
+    async def _note_separate_lock(self, node: str, processes: Sequence[ProcessInfo]) -> None:
+        if self._locks and (place := await self._locks.separate_lock(node, processes)):
+            self._groups.add(LogExcerpt(now_ns(), node, LOCK_LOG, place))
+
     async def _watch(self, cluster: ShowsWaits, host: Host) -> None:
         before: Mapping[tuple[int, str], str] = {}
         while True:
@@ -80,7 +95,9 @@ class ProcessWatch:
             now: Mapping[tuple[int, str], str] = {}
             with contextlib.suppress(OutlastError, OSError, TimeoutError):  # the host is off or frozen
                 async with asyncio.timeout(TIMEOUT_S):
-                    now = cluster.waits(await self._processes(host))
+                    processes = await self._processes(host)
+                now = cluster.waits(processes)
+                await self._note_separate_lock(host.name, processes)
             for key in sorted(now.keys() & before.keys()):
                 self._groups.add(LogExcerpt(now_ns(), host.name, LOG, now[key]))
             before = now

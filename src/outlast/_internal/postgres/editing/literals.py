@@ -15,6 +15,7 @@ from outlast._internal.postgres.editing.editor import (
     plain_value,
     untested,
 )
+from outlast._internal.postgres.editing.parameters import restart_order
 
 _LAST_VALUE = re.compile(r"""^([^#]*?[=:]\s*["']?)[\w.]+(["']?\s*(?:#.*)?)$""")
 
@@ -53,7 +54,7 @@ class LiteralEditor(ConfigEditor):
         rest = " If the running cluster keeps the old values, take the next steps." if steps else ""
         return [
             untested(
-                f"Deploy the changed files, standbys first. Writes pause if that restarts the primary.{rest}"
+                f"Deploy the changed files, {restart_order(change)}. Writes pause if that restarts the primary.{rest}"
             ),
             *steps,
         ]

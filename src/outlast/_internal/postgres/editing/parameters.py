@@ -10,6 +10,8 @@ from typing import Final
 
 from pydantic import JsonValue
 
+from outlast._internal.base.wording import joined
+from outlast._internal.deployment.model.parameters import LIMIT_ORDER, STANDBY_LIMITS
 from outlast._internal.postgres.editing.editor import SettingsChange
 
 STANDBY_NAMES: Final = "synchronous_standby_names"
@@ -34,6 +36,16 @@ def changed_parameters(change: SettingsChange, standbys: str = "*") -> dict[str,
     return change.parameters | (
         {STANDBY_NAMES: "" if spec.sync == "off" else names} if change.changes_sync else {}
     )
+
+
+def restart_order(change: SettingsChange) -> str:
+    """Return in which order the servers must restart, such as "standbys first"."""
+    limits = [name for name in STANDBY_LIMITS if name in change.parameters]
+    if not limits:
+        return "standbys first"
+    if len(limits) == 1:
+        return f"for {limits[0]} {LIMIT_ORDER}"
+    return f"for {joined(limits)} {LIMIT_ORDER}. If one rises and another falls, make two separate changes"
 
 
 def flush_steps(change: SettingsChange) -> list[str]:

@@ -24,6 +24,7 @@ from outlast._internal.postgres.editing.parameters import (
     NEED_RESTART,
     changed_parameters,
     flush_steps,
+    restart_order,
 )
 from outlast._internal.postgres.editing.parameters import STANDBY_NAMES as STANDBY_NAMES
 
@@ -96,8 +97,8 @@ def _activation(change: SettingsChange) -> str:
     if needs_restart(change):
         check = f" {CHECK_FIRST}" if change.after.system == "pg_auto_failover" else ""
         return (
-            "restart them one at a time, standbys first. Writes pause while the primary or a required standby "
-            f"restarts. Suspend automatic failover until the primary is back.{check}"
+            f"restart them one at a time, {restart_order(change)}. Writes pause while the primary or a required "
+            f"standby restarts. Suspend automatic failover until the primary is back.{check}"
         )
     when = " once the standbys are streaming, or commits will block" if change.changes_sync else ""
     return f"reload each one{when}: SELECT pg_reload_conf();"

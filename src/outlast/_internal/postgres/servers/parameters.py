@@ -10,6 +10,7 @@ from typing import Final, Protocol
 import psycopg
 
 from outlast._internal.base.errors import ClusterError, ConfigError, UnavailableError
+from outlast._internal.deployment.model.parameters import STANDBY_LIMITS
 from outlast._internal.lab.clusters.lookup import keep_spec
 from outlast._internal.lab.clusters.operation import WHOLE_TIMEOUT_S, one_operator, restart_all
 from outlast._internal.lab.hosts.base import Program
@@ -22,15 +23,7 @@ from outlast._internal.postgres.servers.views import settings_of
 
 CHECK_TIMEOUT_S: Final = 20.0
 SEEN_TIMEOUT_S: Final = 30.0
-NEEDED_BY_STANDBYS: Final = frozenset(
-    (
-        "max_connections",
-        "max_locks_per_transaction",
-        "max_prepared_transactions",
-        "max_wal_senders",
-        "max_worker_processes",
-    )
-)
+NEEDED_BY_STANDBYS: Final = frozenset(STANDBY_LIMITS)
 """The limits that must be at least as high on a hot standby as on its primary."""
 
 _NAME: Final = re.compile(r"[a-z][a-z0-9_]*(\.[a-z][a-z0-9_]*)?")

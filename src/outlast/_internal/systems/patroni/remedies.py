@@ -99,7 +99,6 @@ class PatroniRemedies(RemedyCatalog):
             yield self.more_sync_standbys()
         if self._cannot_serve() or self.is_caused_by("restarted-in-place", "disk-full-restarted-in-place"):
             yield self._no_restart()
-        yield from self._candidate()
         yield from super().for_no_failover()
 
     def for_no_rejoin(self) -> Iterator[Remedy]:
@@ -324,6 +323,10 @@ class PatroniRemedies(RemedyCatalog):
                 "A node that has not yet followed the last primary is never promoted, even if it is the only one.",
             )
 
+    def has_candidate(self) -> bool:
+        standbys = (node for node in self.spec.nodes if node.role == "standby")
+        return any(settings.may_lead(settings.member_tags(node)) for node in standbys)
+
     def _no_restart(self) -> Remedy:
         return Remedy(
             {"patroni.primary_start_timeout": 0},
@@ -334,19 +337,6 @@ class PatroniRemedies(RemedyCatalog):
                 else ", which can lose committed writes that a restart would have kept."
             ),
         )
-
-    def _candidate(self) -> Iterator[Remedy]:
-        """If no standby can be promoted, yield the tag and priority changes that make the first standby eligible."""
-        standbys = [(index, node) for index, node in enumerate(self.spec.nodes) if node.role == "standby"]
-        if not standbys or any(settings.may_lead(settings.member_tags(node)) for _, node in standbys):
-            return
-        index, node = standbys[0]
-        change: dict[str, object] = {f"nodes.{index}.priority": 1} if node.priority == 0 else {}
-        if node.tags.get("nofailover"):
-            change[f"nodes.{index}.tags.nofailover"] = False
-        if node.tags.get("failover_priority") == 0:
-            change[f"nodes.{index}.tags.failover_priority"] = 1
-        yield Remedy(change, f"{node.name} must be able to handle the primary's load.")
 
     def _timing(self, timing: settings.PatroniTiming, cost: str) -> Remedy:
         now = asdict(settings.timing(self.spec))

@@ -131,15 +131,9 @@ class RepmgrRemedies(pg.RemedyCatalog):
     def for_no_failover(self) -> Iterator[Remedy]:
         """Yield the remedies for a failover that did not happen.
 
-        Depending on the cause, these are automatic failover, more reconnection attempts, a ping as the health
-        check, and connection timeouts. The standard remedies follow.
+        Depending on the cause, these are more reconnection attempts, a ping as the health check, and
+        connection timeouts. The standard remedies follow.
         """
-        if REPMGR.of(self.spec).get("failover") == "manual":
-            yield Remedy(
-                {"repmgr.failover": "automatic"},
-                "repmgrd promotes a standby automatically, but does not stop the old primary. Without fencing and "
-                "synchronous replication, a failover can cause a split brain and lose commits.",
-            )
         if self.is_caused_by("primary-still-visible") and (attempts := self._enough_attempts()):
             yield Remedy(attempts, "Each further attempt delays a failover by reconnect_interval.")
         if self.is_caused_by("connection-check-hung"):
@@ -236,6 +230,12 @@ class RepmgrRemedies(pg.RemedyCatalog):
 
     def advice(self) -> str:
         """Return specific advice for a missing majority or a failed rejoin, and otherwise the general advice."""
+        if self.symptom.kind is FindingKind.NO_FAILOVER and REPMGR.of(self.spec).get("failover") == "manual":
+            return (
+                "repmgrd promotes no standby with failover=manual. Unless that is intended, set failover=automatic. "
+                "repmgrd does not stop the old primary, so without fencing and synchronous replication, a failover "
+                "can cause a split brain and lose commits."
+            )
         if self.symptom.kind is FindingKind.NO_FAILOVER and self.is_caused_by("no-majority"):
             return (
                 "repmgrd promotes a standby only if it can reach a majority of the nodes, including one in the "

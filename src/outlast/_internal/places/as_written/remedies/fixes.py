@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
+from typing import Final
 
 from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.base.config.serialise import to_document
@@ -16,6 +17,8 @@ from outlast._internal.base.errors import ConfigError, UnavailableError
 from outlast._internal.base.secrets import redacted_command
 from outlast._internal.deployment.formats.errors import NotEditableError
 from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.protections import lifted_protection
+from outlast._internal.deployment.model.rollout import rollout_order
 from outlast._internal.deployment.stack.patches import patched, relative_name
 from outlast._internal.places.as_written.production.observed import correction_steps
 from outlast._internal.places.as_written.reading.reader import describe, known_stack, stack_of
@@ -31,6 +34,8 @@ from outlast._internal.results.history.assessment import ConfigChange
 from outlast._internal.results.history.diagnosis import LineSpan
 from outlast._internal.results.history.review import REVIEW_KEY
 
+_YOURS: Final = "That may be there on purpose, so the choice is yours."
+
 
 def changes_of(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[ConfigChange, ...]:
     """Return the diffs that put a fix's `settings` into the user's files, and the steps to apply them.
@@ -38,11 +43,24 @@ def changes_of(spec: ClusterSpec, settings: Mapping[str, object]) -> tuple[Confi
     If the user gave one directory of files for each host, the steps are commands to run on those hosts.
     """
     changes = _file_changes(spec, settings)
-    if not (diffs := _by_path(changes)) or not stack_of(spec).is_by_host:
+    if not (diffs := _by_path(changes)):
         return changes
+    before = stack_of(spec)
     try:
-        steps = steps_on_hosts(stack_of(spec), stack_of(_with_diffs(spec, changes)), diffs)
+        after = stack_of(_with_diffs(spec, changes))
+        if lifted := lifted_protection(Deployment.of(before), Deployment.of(after)):
+            return (
+                ConfigChange("", "", (f"There is no patch, because this change lifts {lifted}. {_YOURS}",)),
+            )
+        if before.is_by_host:
+            steps = steps_on_hosts(before, after, diffs)
+        elif warning := rollout_order(Deployment.of(before), Deployment.of(after)).warning:
+            steps = [warning]  # the general steps assume that the standbys can go first
+        else:
+            return changes
     except ConfigError as error:  # Do not raise, because the assessment's results must still be reported.
+        if not before.is_by_host:
+            return changes
         steps = [
             f"There are no steps, because the changed files cannot be read ({error.message}). Assess them again."
         ]
@@ -192,6 +210,11 @@ def with_fix(spec: ClusterSpec, settings: Mapping[str, object]) -> ClusterSpec:
     fixed = _with_diffs(spec, changes)
     if any(map(LineSpan.from_key, settings)) and _list_parts(spec) - _list_parts(fixed):
         raise UnavailableError("it would remove or move a part of the cluster")
+    # A lab may try an edit of a line that lifts a protection, to prove a cause. Such an edit is left to the user.
+    if not any(map(LineSpan.from_key, settings)):
+        before, after = Deployment.of(stack_of(spec)), Deployment.of(stack_of(fixed))
+        if lifted := lifted_protection(before, after):
+            raise UnavailableError(f"it would lift {lifted}")
     return fixed
 
 

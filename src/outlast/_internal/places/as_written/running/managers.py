@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import json
 import re
+from collections.abc import Sequence
 from dataclasses import replace
+from functools import cached_property
 from pathlib import Path
 from typing import Any, Final
 
@@ -12,13 +14,14 @@ import psycopg
 
 from outlast._internal.base.errors import ClusterError
 from outlast._internal.base.timeout_scaling import scaled
-from outlast._internal.lab.hosts.base import Completed
+from outlast._internal.lab.hosts.base import Completed, ProcessInfo
 from outlast._internal.lab.interfaces.base import ClusterView
 from outlast._internal.places.as_written.running.cluster import (
     PROBE_S,
     StackCluster,
     summary_of,
 )
+from outlast._internal.places.as_written.running.key_spaces import RunningKeySpaces
 from outlast._internal.places.as_written.running.operated import SwitchableStack
 from outlast._internal.postgres.servers import views
 from outlast._internal.postgres.servers.remote_probe import one_line
@@ -35,6 +38,14 @@ FROM pgautofailover.node ORDER BY nodeid
 
 class PatroniStack(SwitchableStack):
     """A lab that runs the user's files under Patroni."""
+
+    @cached_property
+    def _key_spaces(self) -> RunningKeySpaces:
+        return RunningKeySpaces(self)
+
+    async def separate_lock(self, node: str, processes: Sequence[ProcessInfo]) -> str | None:
+        """Return where a node's running Patroni keeps its keys, or None unless another keeps them elsewhere."""
+        return await self._key_spaces.separate(node, processes)
 
     async def _request_restart(self, node: str) -> Completed:
         if "patroni" not in self.services(node):

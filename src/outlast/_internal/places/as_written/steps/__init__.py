@@ -7,6 +7,7 @@ from typing import Final
 
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.rollout import NO_STEPS, rollout_order
 from outlast._internal.deployment.model.servers import ServerFiles
 from outlast._internal.deployment.services import SERVER_OWNERS
 from outlast._internal.places.as_written.software.upgrade import upgrade_steps
@@ -34,12 +35,15 @@ def steps_on_hosts(before: Stack, after: Stack, diffs: Mapping[str, str]) -> lis
     `before` and `after` hold the hosts and their files without and with the fix. `diffs` has the diff of each
     changed file, keyed by the path of the file's copy on this machine.
     """
+    order = rollout_order(Deployment.of(before), Deployment.of(after))
+    if obstacle := order.obstacle or servers.obstacle_to_holding(before, after, order):
+        return [f"{NO_STEPS} {obstacle}"]
     edits = edits_of(before, diffs)
     of_monitor = monitor_edits(before, edits)
     of_servers = [edit for edit in edits if is_server_file(edit) and edit not in of_monitor]
     of_patroni = [edit for edit in edits if (owner := owner_of(edit)) and owner.program == "patroni"]
     others = [edit for edit in edits if edit not in of_servers + of_monitor and not _is_manager_config(edit)]
-    patroni = PatroniRollout(before, after, of_patroni, of_servers)
+    patroni = PatroniRollout(before, after, of_patroni, of_servers, order)
     parameters = patroni.parameters() | _server_parameters(before, after)
     queried = [*(edit.host.name for edit in of_servers), *(host for host, own in parameters.items() if own)]
     early_keepers, late_keepers = keeper_steps(before, after, edits)
@@ -48,7 +52,7 @@ def steps_on_hosts(before: Stack, after: Stack, diffs: Mapping[str, str]) -> lis
         *script_steps(edits),
         *servers.function_steps(before, queried),
         *patroni.preparation(),
-        *servers.edit_steps(before, of_servers),
+        *servers.edit_steps(before, of_servers, order),
         *programs.edit_steps(before, others),
         *drop_in_steps(after, diffs),
         *patroni.changes(),

@@ -12,6 +12,7 @@ from typing import Final
 
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.rollout import RolloutOrder
 from outlast._internal.deployment.patroni_releases import DYNAMIC_SETTINGS, NODE_SETTINGS
 from outlast._internal.deployment.releases import version_key
 from outlast._internal.deployment.services import running
@@ -76,8 +77,14 @@ class PatroniRollout:
     """Builds the steps that change Patroni's dynamic configuration and Patroni's files."""
 
     def __init__(
-        self, before: Stack, after: Stack, edits: Sequence[FileEdit], server_edits: Sequence[FileEdit]
+        self,
+        before: Stack,
+        after: Stack,
+        edits: Sequence[FileEdit],
+        server_edits: Sequence[FileEdit],
+        order: RolloutOrder,
     ) -> None:
+        self._order = order
         self._server_keys = {key.lower() for edit in server_edits for key in edit.keys}
         self._before, self._after, self._edits = before, after, edits
         self._nodes = [PatroniHost.of(service) for service in running(after, "patroni")]
@@ -296,28 +303,32 @@ class PatroniRollout:
         )
 
     def _restarts_servers(self) -> bool:
-        names = self._server_keys.union(*self.parameters().values())
+        changed = (path for keys in (self._dynamic, *self._own.values()) for path in keys)
+        names = self._server_keys | {path[-1] for path in changed if path[:-1] == PARAMETERS}
         return bool(self._nodes) and any(map(NEED_RESTART.fullmatch, names))
 
     def _server_restart_steps(self) -> list[str]:
+        """Return the step that restarts PostgreSQL.
+
+        Patroni starts a standby with the primary's limits if those are higher, and leaves its restart pending.
+        """
         if not self._restarts_servers():
             return []
-        restart = "ctl restart --force --pending"
-        cluster = self._nodes[0].cluster
+        first = self._nodes[0]
+        is_old = (0,) < patroni_version(self._before, first.name) < (3,)
+        roles = {"standbys": "replica", "primary": "master" if is_old else "leader"}
+        rounds = self._order.rounds if len(self._nodes) > 1 else ("primary",)
+        lines = [
+            f"sleep {self._loop_wait_s}  # loop_wait: every member notices the change",
+            "wait_for is_healthy",
+        ]
+        for servers in rounds:
+            lines += [
+                f"ctl restart --force --pending --role {roles[servers]} {first.cluster}",
+                "wait_for is_healthy",
+            ]
         return self._step_on_one(
-            "Restart PostgreSQL where a setting waits for that, standbys first. Writes pause and sessions are closed. "
-            'patronictl prints "Failed" for a member that needs no restart.',
-            [
-                f"sleep {self._loop_wait_s}  # loop_wait: every member notices the change",
-                "wait_for is_healthy",
-                *(
-                    [f"{restart} --role replica {cluster}", "wait_for is_healthy"]
-                    if len(self._nodes) > 1
-                    else []
-                ),
-                f"{restart} {cluster}",
-                "wait_for is_healthy",
-                "wait_for none_reports pending_restart",
-            ],
-            is_tested=False,
+            f"Restart PostgreSQL where a setting waits for that: the {', then the '.join(rounds)}. Writes pause and "
+            'sessions are closed. patronictl prints "Failed" for a member that needs no restart.',
+            [*lines, "wait_for none_reports pending_restart"],
         )

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
+from outlast._internal.deployment.model.rollout import RolloutOrder
 from outlast._internal.places.as_written.steps import servers
 from outlast._internal.places.as_written.steps.autoctl import autoctl_command, backup_guard
 from outlast._internal.places.as_written.steps.file_edits import FileEdit
@@ -76,7 +77,7 @@ def monitor_steps(before: Stack, after: Stack, edits: Sequence[FileEdit]) -> lis
     host = old.settings.host
     return [
         *servers.function_steps(before, [host], old),
-        *servers.edit_steps(before, edits),
+        *servers.edit_steps(before, edits, RolloutOrder()),
         *servers.parameter_steps({host: servers.changed_values(old.server, new.server)}),
     ]
 

@@ -4,23 +4,29 @@ from __future__ import annotations
 
 import posixpath
 import shlex
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
+from outlast._internal.base.wording import joined
+from outlast._internal.deployment.formats.conf import AUTO_CONF
 from outlast._internal.deployment.hosts import Stack, StackHost
 from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.parameters import STANDBY_LIMITS
 from outlast._internal.deployment.model.pg_auto_failover import AutoctlNode
+from outlast._internal.deployment.model.rollout import RolloutOrder
 from outlast._internal.deployment.model.servers import ServerFiles
 from outlast._internal.deployment.services import running, services_of
 from outlast._internal.deployment.stack.facts import host_facts, is_on, logins
-from outlast._internal.places.as_written.steps.autoctl import backup_guard
 from outlast._internal.places.as_written.steps.file_edits import FileEdit, edit_command
-from outlast._internal.places.as_written.steps.shell import WAIT_FOR, WORK_DIRECTORY, host_steps, saved
+from outlast._internal.places.as_written.steps.server_restarts import (
+    FUNCTIONS_FILE,
+    LOAD_FUNCTIONS,
+    ServerRestarts,
+)
+from outlast._internal.places.as_written.steps.shell import WAIT_FOR, host_steps, saved
 from outlast._internal.postgres.editing.parameters import ANY_STANDBY, NEED_RESTART
 from outlast._internal.postgres.editing.postgresql_conf import STANDBY_NAMES
 
-_FUNCTIONS_FILE: Final = "postgres.sh"
-_LOAD: Final = f". {WORK_DIRECTORY}/{_FUNCTIONS_FILE}"
 _CHECKS: Final = """\
 is_true() { [ "$(echo "SELECT $1" | sql)" = t ]; }
 is_standby() { is_true 'pg_is_in_recovery()'; }
@@ -29,8 +35,16 @@ replicates() {
 }
 files_are_valid() {
   is_true "NOT EXISTS (SELECT FROM pg_hba_file_rules WHERE error IS NOT NULL) AND NOT EXISTS (
-    SELECT FROM pg_file_settings WHERE error IS NOT NULL AND coalesce(name, '') NOT IN (
-      SELECT name FROM pg_settings WHERE context = 'postmaster'))"
+    SELECT FROM pg_file_settings WHERE error NOT LIKE '% cannot be changed without restarting %'
+      AND coalesce(name, '') NOT IN (SELECT name FROM pg_settings WHERE context = 'postmaster'))"
+}
+hold() {
+  echo "ALTER SYSTEM SET $1 = $(echo "SHOW $1" | sql)" | sql
+}
+primary_has_at_most() {
+  bin=$(echo "SELECT setting FROM pg_config WHERE name = 'BINDIR'" | sql)
+  value=$(LC_ALL=C "$bin/pg_controldata" "$(echo 'SHOW data_directory' | sql)" | sed -n "s/^$1 setting: *//p")
+  [ -n "$value" ] && [ "$value" -le "$2" ]
 }
 is_in_force() {
   sql -v name="$1" -v value="$2" <<'SQL' | grep -qx t
@@ -53,8 +67,8 @@ def function_steps(stack: Stack, hosts: Sequence[str], monitor: AutoctlNode | No
     """Return the steps that install the shell functions for querying PostgreSQL or ``monitor``, and test the login."""
     commands = {
         host.name: [
-            *saved(_FUNCTIONS_FILE, f"{WAIT_FOR}\n{_sql(stack, host, monitor)}\n{_CHECKS}"),
-            _LOAD,
+            *saved(FUNCTIONS_FILE, f"{WAIT_FOR}\n{_sql(stack, host, monitor)}\n{_CHECKS}"),
+            LOAD_FUNCTIONS,
             "is_true true",
         ]
         for host in stack.hosts
@@ -90,78 +104,62 @@ def _sql(stack: Stack, host: StackHost, monitor: AutoctlNode | None) -> str:
     return f'sql() {{ (cd /; timeout 30 {shlex.join(words)} -v ON_ERROR_STOP=1 "$@"); }}'
 
 
-def edit_steps(stack: Stack, edits: Sequence[FileEdit]) -> list[str]:
+def edit_steps(stack: Stack, edits: Sequence[FileEdit], order: RolloutOrder) -> list[str]:
     """Return the steps that edit PostgreSQL's files, and reload or restart it."""
     keys = {key.lower() for edit in edits for key in edit.keys}
-    hosts = list(dict.fromkeys(edit.host.name for edit in edits))
-    commands = {host: [_LOAD] for host in hosts}
+    commands: dict[str, list[str]] = {}
     for edit in edits:
-        commands[edit.host.name] += edit_command(edit, ["sh", "-c", f"{_LOAD}; files_are_valid"])
-    steps = []
+        check = ["sh", "-c", f"{LOAD_FUNCTIONS}; files_are_valid"]
+        commands.setdefault(edit.host.name, []).extend(edit_command(edit, check))
+    for lines in commands.values():
+        lines.append("is_true 'pg_reload_conf()'")
+    has_patroni = bool(running(stack, "patroni"))
+    edits_in_turn = bool(order.falling) and not has_patroni
+    restarts = ServerRestarts(stack, order, commands)
+    steps = _before_standby_names(edits, commands) if STANDBY_NAMES in keys else []
+    if edits_in_turn:
+        steps += restarts.with_edits()
+    else:
+        steps += host_steps(
+            "Edit PostgreSQL's files, let it check them, and reload it.",
+            {host: [LOAD_FUNCTIONS, *lines] for host, lines in commands.items()},
+            is_tested=True,
+        )
     if STANDBY_NAMES in keys:
-        lines = (line for edit in edits for line in edit.new if line.startswith(STANDBY_NAMES))
-        steps += [ANY_STANDBY] if any("*" in line.partition("#")[0] for line in lines) else []
-        text = "Check that replication works, because commits will wait for a standby."
-        steps += host_steps(text, {host: [_LOAD, "wait_for replicates"] for host in hosts})
-    steps += host_steps(
-        "Edit PostgreSQL's files, let it check them, and reload it.",
-        {host: [*lines, "is_true 'pg_reload_conf()'"] for host, lines in commands.items()},
-        is_tested=True,
-    )
-    if STANDBY_NAMES in keys:
-        confirms = "current_setting('synchronous_standby_names') = '' OR pg_is_in_recovery() OR EXISTS ("
-        confirms += "SELECT FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum'))"
-        text = f"Check that a standby confirms commits. If none does, writes block until you restore {STANDBY_NAMES}."
-        steps += host_steps(text, {host: [_LOAD, f'wait_for is_true "{confirms}"'] for host in hosts})
-    if any(map(NEED_RESTART.fullmatch, keys)) and not running(stack, "patroni"):
-        steps += _restart_steps(stack, hosts)
+        steps += _after_standby_names(commands)
+    needs_restart = order.changes_limits or any(map(NEED_RESTART.fullmatch, keys))
+    if needs_restart and not has_patroni and not edits_in_turn:
+        steps += restarts.after_edits()
     return steps
 
 
-def _restart_steps(stack: Stack, hosts: Sequence[str]) -> list[str]:
-    servers = [
-        service
-        for service in running(stack, "postgres", "pg_autoctl")
-        if service.host.name in hosts and service.unit.all("ExecStart")
-    ]
-    repmgr = {
-        service.host.name: shlex.join(
-            ["runuser", "-u", service.unit.get("User", "postgres"), "--", "repmgr", "-f", service.config]
-        )
-        for service in running(stack, "repmgrd")
-    }
-    is_pending = "is_true 'bool_or(pending_restart) FROM pg_settings'"
-    keepers = {node.settings.host: node for node in Deployment.of(stack).keepers}
-    standbys, primary = {}, {}
-    for server in servers:
-        name = server.host.name
-        restart = [f"  systemctl restart {shlex.quote(server.unit.name)}", "  wait_for replicates"]
-        if name in keepers:
-            restart.insert(0, f"  {backup_guard(keepers[name])}")
-        pause, resume = [], []
-        if name in repmgr:
-            pause = [f"  {repmgr[name]} service pause"]
-            resume = [f"  {repmgr[name]} service unpause"]
-        standbys[name] = [_LOAD, "is_true true", f"if is_standby && {is_pending}; then", *restart, "fi"]
-        primary[name] = [
-            _LOAD,
-            "is_true true",
-            f"if ! is_standby && {is_pending}; then",
-            *pause,
-            *restart,
-            *resume,
-            "fi",
-        ]
-    warning = " Pgpool-II may take the restart for a failure." if running(stack, "pgpool") else ""
-    if running(stack, "pg_autoctl"):
-        warning += " The monitor may take the restart for a failure."
-        warning += " A restart erases backup_directory, so this stops unless that is empty."
-    return [
-        *host_steps(f"Restart each standby in turn. This skips the primary.{warning}", standbys),
-        *host_steps(
-            f"Restart the primary. This skips the standbys. Writes pause until it is back.{warning}", primary
-        ),
-    ]
+def _before_standby_names(edits: Sequence[FileEdit], hosts: Iterable[str]) -> list[str]:
+    lines = (line for edit in edits for line in edit.new if line.startswith(STANDBY_NAMES))
+    caveats = [ANY_STANDBY] if any("*" in line.partition("#")[0] for line in lines) else []
+    text = "Check that replication works, because commits will wait for a standby."
+    return [*caveats, *host_steps(text, {host: [LOAD_FUNCTIONS, "wait_for replicates"] for host in hosts})]
+
+
+def _after_standby_names(hosts: Iterable[str]) -> list[str]:
+    confirms = "current_setting('synchronous_standby_names') = '' OR pg_is_in_recovery() OR EXISTS ("
+    confirms += "SELECT FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum'))"
+    text = f"Check that a standby confirms commits. If none does, writes block until you restore {STANDBY_NAMES}."
+    return host_steps(text, {host: [LOAD_FUNCTIONS, f'wait_for is_true "{confirms}"'] for host in hosts})
+
+
+def obstacle_to_holding(before: Stack, after: Stack, order: RolloutOrder) -> str | None:
+    """Return why ALTER SYSTEM cannot keep the falling limits on a standby while others rise, or None."""
+    if not (order.rising and order.falling):
+        return None
+    for stack in (before, after):
+        for server in Deployment.of(stack).plain_servers.values():
+            if any(server.parameters[name].file.endswith(AUTO_CONF) for name in STANDBY_LIMITS):
+                return (
+                    f"This change raises {joined(list(order.rising))} and lowers {joined(list(order.falling))}, "
+                    "which need opposite orders. Make two changes: first the rise, with the standbys restarting "
+                    "first, and then the fall, with the primary restarting first."
+                )
+    return None
 
 
 def parameter_steps(parameters: Mapping[str, Mapping[str, object]]) -> list[str]:
@@ -171,7 +169,7 @@ def parameter_steps(parameters: Mapping[str, Mapping[str, object]]) -> list[str]
     """
     commands = {
         host: [
-            _LOAD,
+            LOAD_FUNCTIONS,
             *(shlex.join(["wait_for", "is_in_force", name, str(value)]) for name, value in values.items()),
             *(["sync"] if is_on(values.get("fsync")) else []),
         ]

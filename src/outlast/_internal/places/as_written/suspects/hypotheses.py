@@ -11,6 +11,7 @@ from typing import Final
 from outlast._internal.base.config.cluster import ClusterSpec
 from outlast._internal.base.wording import joined
 from outlast._internal.deployment.hosts import FIRST_BOOT, Stack
+from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.stack.patches import relative_name
 from outlast._internal.lab.interfaces.assessment import Clues, Hypothesis
 from outlast._internal.places.as_written.reading.reader import stack_of
@@ -27,6 +28,7 @@ from outlast._internal.places.as_written.suspects.guards import (
 from outlast._internal.places.as_written.suspects.names import HostNames
 from outlast._internal.places.as_written.suspects.near_misses import Vocabulary
 from outlast._internal.places.as_written.suspects.peers import compare_with_peers
+from outlast._internal.places.as_written.suspects.protected_nodes import protection_reservation
 from outlast._internal.places.as_written.suspects.ranking import (
     TELLING,
     TRACED,
@@ -70,6 +72,7 @@ class FileSuspects:
     """The user's files, with every edit that could be tried on them."""
 
     def __init__(self, stack: Stack) -> None:
+        self._deployment = Deployment(stack)
         self._files = read_lined_files(stack)
         self._names = HostNames(stack)
         # The first primary is set up differently from its standbys by design.
@@ -96,11 +99,17 @@ class FileSuspects:
         corrections = self._vocabulary.list_corrections(list_errors(clues))
         for candidate in (*self._candidates, *filterfalse(self._has_better_edit, corrections)):
             if hypothesis := _form_hypothesis(candidate, scale, clues):
-                weighed.append((scale.weigh(candidate), hypothesis))
+                weighed.append((scale.weigh(candidate), self._with_protections(hypothesis, candidate)))
         ranked = [hypothesis for _, hypothesis in sorted(weighed, key=lambda pair: -pair[0])]
         if clues.is_unexplained and ranked and _is_strong_but_untestable(ranked[0], clues):
             return self.list_hypotheses(replace(clues, is_unexplained=False))
         return ranked
+
+    def _with_protections(self, hypothesis: Hypothesis, candidate: CandidateEdit) -> Hypothesis:
+        """Leave an edit to the user if it lifts a node's delay or its bar on promotion. A lab may still try it."""
+        if not hypothesis.settings or hypothesis.reservation:
+            return hypothesis
+        return replace(hypothesis, reservation=protection_reservation(candidate, self._deployment) or "")
 
     def _has_better_edit(self, candidate: CandidateEdit) -> bool:
         """Return whether the peers agree on another version of a candidate's line."""

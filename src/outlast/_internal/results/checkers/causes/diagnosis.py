@@ -32,6 +32,7 @@ from outlast._internal.results.checkers.causes.search import (
     TRAIL_NS,
     LogSearch,
 )
+from outlast._internal.results.checkers.causes.separate_locks import blame_separate_locks
 from outlast._internal.results.checkers.causes.settings import (
     has_settings,
     moves_of,
@@ -141,6 +142,8 @@ class Diagnostician:
         ):
             return _NO_FINAL_READ
         symptoms = symptoms_of(finding, history)
+        if cause := blame_separate_locks(symptoms, history):
+            return cause
         searches = self._searches(symptoms, finding, history)
         cause = self._match_rules(searches, finding, history)
         if cause.rule in (None, STUCK_HOP):

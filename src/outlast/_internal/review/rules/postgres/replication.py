@@ -9,19 +9,11 @@ from typing import Final
 
 from outlast._internal.deployment.formats.unknown import is_known, skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
-from outlast._internal.deployment.model.parameters import ServerParameters
+from outlast._internal.deployment.model.parameters import STANDBY_LIMITS, ServerParameters
 from outlast._internal.results.history.duties import FOLLOWS
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.subjects import each_server
 
-_STANDBY_LIMITS: Final = (
-    "max_connections",
-    "max_worker_processes",
-    "max_wal_senders",
-    "max_prepared_transactions",
-    "max_locks_per_transaction",
-)
-"""The parameters that must be at least as high on a standby as on its primary."""
 _SLOT_LIMIT_MIN_MB: Final = 200
 
 
@@ -237,7 +229,7 @@ def check_no_slot_limit(server: ServerParameters) -> Iterator[Problem]:
 )
 def check_standby_limits(deployment: Deployment) -> Iterator[Problem]:
     """Report a limit that is lower on one node than on another. Patroni is skipped, as it keeps the values equal."""
-    for name in _STANDBY_LIMITS:
+    for name in STANDBY_LIMITS:
         servers = _compared_servers(deployment, name)
         limits = {label: server.number(name) for label, server in servers.items() if is_known(server[name])}
         known = {label: limit for label, limit in limits.items() if limit is not None}

@@ -76,7 +76,7 @@ class AutobaseEditor(ConfigEditor):
             untested(
                 "Apply the change to the running cluster with Autobase's config_pgcluster.yml playbook."
             ),
-            *(restart_postgresql(change.after) if needs_restart(change) else []),
+            *(restart_postgresql(change) if needs_restart(change) else []),
             *parameter_checks(change),
         ]
         return with_ctl_config(steps)

@@ -103,7 +103,7 @@ def edit_config(change: SettingsChange, settings: Mapping[Path, JsonValue]) -> l
         *([_STREAMING] if change.changes_sync else []),
         *([_NEW_SLOTS] if ("postgresql", "use_slots") in settings and change.after.sync != "off" else []),
         f"{_EDIT_CONFIG} {shlex.join(words)}",
-        *(restart_postgresql(change.after) if needs_restart(change) else []),
+        *(restart_postgresql(change) if needs_restart(change) else []),
     ]
 
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import Final
 
 from outlast._internal.base.config.cluster import ClusterSpec
-from outlast._internal.postgres.editing.editor import untested
+from outlast._internal.deployment.model.parameters import STANDBY_LIMITS
+from outlast._internal.postgres.editing.editor import SettingsChange, untested
 from outlast._internal.systems.patroni.settings import may_lead, member_tags
 
 _EACH_STANDBY: Final = "On each standby in turn, restart {}, and wait until the standby streams again"
@@ -18,6 +19,10 @@ _UNIT_NAME: Final = (
     "systemctl list-units --state=running shows its name."
 )
 _RESTART_POSTGRESQL: Final = "patronictl restart --pending CLUSTER MEMBER"
+_AFTER_LOWER_LIMIT: Final = (
+    "Patroni keeps a higher limit on the standbys until the primary has restarted. If a standby still shows a "
+    f"pending restart, restart it again: {_RESTART_POSTGRESQL}"
+)
 
 
 def _standbys(spec: ClusterSpec, program: str, command: str) -> list[str]:
@@ -47,15 +52,18 @@ def restart_patroni(spec: ClusterSpec) -> list[str]:
     ]
 
 
-def restart_postgresql(spec: ClusterSpec) -> list[str]:
+def restart_postgresql(change: SettingsChange) -> list[str]:
     """Return the steps of a rolling restart of PostgreSQL.
 
     The first step waits for all members, because ``--pending`` skips a member that has not seen the change.
     """
+    spec = change.after
+    has_limit = len(spec.nodes) > 1 and not change.parameters.keys().isdisjoint(STANDBY_LIMITS)
     return [
         "Wait until every member shows a pending restart: patronictl list",
         *_standbys(spec, "PostgreSQL", _RESTART_POSTGRESQL),
         f"On the primary, restart PostgreSQL. Writes pause and sessions are closed: {_RESTART_POSTGRESQL}",
+        *([_AFTER_LOWER_LIMIT] if has_limit else []),
     ]
 
 

@@ -10,6 +10,7 @@ from typing import Final
 from outlast._internal.base.wording import plural
 from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.key_spaces import NOT_HOST_BY_HOST
 from outlast._internal.deployment.model.patroni import PatroniNode
 from outlast._internal.deployment.model.patroni_local import DcsEndpoint
 from outlast._internal.deployment.model.stores import PEER_PORTS, VoterList
@@ -99,7 +100,7 @@ def _weak_quorum(
     summary="This node uses {key}, unlike {other}",
     consequence="The nodes do not see the same leader key, so each side has its own primary.",
     correction="Use the same section on all nodes.",
-    rollout="Then restart Patroni.",
+    rollout=NOT_HOST_BY_HOST,
     source="Patroni's dcs/__init__.py, get_dcs; etcd's v2 and v3 APIs have separate keys",
     example=RuleExample(cluster="patroni", files="db3.yml", bad="etcd:", good="etcd3:"),
     compares_files=True,

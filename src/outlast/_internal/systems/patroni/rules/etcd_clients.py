@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from outlast._internal.deployment.formats.addresses import host_and_port
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.etcd import EtcdMember
+from outlast._internal.deployment.model.key_spaces import NOT_HOST_BY_HOST
 from outlast._internal.deployment.model.patroni import PatroniNode
 from outlast._internal.deployment.model.patroni_local import DcsEndpoint
 from outlast._internal.deployment.releases import is_older
@@ -118,8 +119,8 @@ def check_protocol(deployment: Deployment) -> Iterator[Problem]:
     severity="warning",
     summary="The section etcd uses the v2 API, which etcd's file does not turn on",
     consequence="Patroni cannot use etcd 3.4 or later.",
-    correction="Use etcd3. Pause a running cluster and change all nodes together, because the APIs have separate keys.",
-    rollout="",
+    correction="Use etcd3, which has separate keys.",
+    rollout=NOT_HOST_BY_HOST,
     source="etcd's embed/config.go: DefaultEnableV2 is true in 3.3 and false since 3.4",
     example=RuleExample(cluster="patroni", files="db*.yml", bad="etcd:", good="etcd3:"),
 )
@@ -132,7 +133,8 @@ def check_v2(deployment: Deployment) -> Iterator[Problem]:
     if any(_lacks_v2(member, deployment) for member in deployment.stores.etcd_members):
         for node in deployment.patroni.nodes:
             if node.local.dcs_kind == "etcd":
-                yield Problem(node.local.settings["etcd"])
+                section = node.local.settings["etcd"]
+                yield Problem(section, unless_reported=[section])
 
 
 def _lacks_v2(member: EtcdMember, deployment: Deployment) -> bool:

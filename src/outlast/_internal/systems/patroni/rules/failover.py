@@ -5,13 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from outlast._internal.deployment.formats.patroni import parse_bool
 from outlast._internal.deployment.formats.settings import Edit, FileSetting
 from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.formats.yaml_editing import with_switch
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.patroni import PatroniNode
 from outlast._internal.deployment.model.patroni_dynamic import PatroniDynamicConfig
+from outlast._internal.deployment.model.protections import is_meant, patroni_delay_s
 from outlast._internal.deployment.patroni_releases import DYNAMIC_SETTINGS
 from outlast._internal.results.history.duties import TAKES_OVER
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
@@ -112,15 +112,17 @@ def _cleared(tag: FileSetting) -> Edit:
 def check_candidates(deployment: Deployment) -> Iterator[Problem]:
     """Report the tags that prevent promotion, if fewer than two nodes can be the primary.
 
-    No fix is offered for a delayed standby, which is meant to have such tags.
+    A bar on promotion may be intended, as may any tag of a delayed standby. No fix is offered for those.
     """
     nodes = deployment.patroni.nodes
     if _has_candidates(deployment):
         return
     for node in known_to(_barring_tags, nodes):
-        is_delayed = node.postgresql["recovery_conf.recovery_min_apply_delay"]
         for tag in _barring_tags(node):
-            fix = None if is_delayed else _cleared(tag)
+            is_protected = patroni_delay_s(node) or (
+                tag == node.local.barring_tag("failover") and is_meant(tag)
+            )
+            fix = None if is_protected else _cleared(tag)
             yield Problem(tag, fix=fix, is_certain=deployment.node_count == len(nodes) > 1)
 
 
@@ -149,10 +151,10 @@ def check_quoted_tags(deployment: Deployment) -> Iterator[Problem]:
 
     Patroni does not parse these two tags as booleans, so any non-empty string counts as true.
     """
-    for local in deployment.patroni.configs:
-        for tag in (local.settings["tags.nofailover"], local.settings["tags.nosync"]):
-            if isinstance(tag.value, str) and parse_bool(tag.value) is False:
-                yield Problem(tag, fix=_cleared(tag))
+    for node in deployment.patroni.nodes:
+        for tag in (node.local.settings["tags.nofailover"], node.local.settings["tags.nosync"]):
+            if not is_meant(tag):
+                yield Problem(tag, fix=None if patroni_delay_s(node) else _cleared(tag))
 
 
 @ReviewRule(
@@ -179,8 +181,8 @@ def check_pre_promote(node: PatroniNode) -> Iterator[Problem]:
     severity="warning",
     summary="recovery_min_apply_delay is {value} on a node that can be promoted",
     consequence="It must replay its backlog before it can take writes.",
-    correction="Remove the delay. If two other nodes can be promoted, you can set the tags nofailover and nosync "
-    "instead.",
+    correction="If two other nodes can be promoted, set the tags nofailover and nosync. Remove the delay only if "
+    "it is not intended.",
     cost="With the tags, one node fewer can replace the primary.",
     source="Patroni's postgresql/config.py, build_recovery_params",
     example=node_example(

@@ -9,6 +9,7 @@ from typing import Final
 from outlast._internal.deployment.formats.addresses import host_and_port, is_address
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.etcd import members_in
+from outlast._internal.deployment.model.key_spaces import NOT_HOST_BY_HOST
 from outlast._internal.deployment.model.patroni import PatroniNode
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.systems.patroni.rules.dcs import ALL_ENDPOINTS, stated_endpoints
@@ -123,7 +124,7 @@ def check_one_etcd(deployment: Deployment) -> Iterator[Problem]:
     consequence="Patroni takes them for one cluster. The nodes that start later refuse to run, or copy the data of "
     "the other cluster and can become its primary.",
     correction="Give the newer cluster a scope or a DCS of its own, and leave the other as it is.",
-    rollout="Patroni reads this only when it starts.",
+    rollout=NOT_HOST_BY_HOST,
     source="Patroni's dcs/__init__.py, AbstractDCS.__init__; ha.py, which compares the system identifiers",
     example=RuleExample(
         cluster="patroni",

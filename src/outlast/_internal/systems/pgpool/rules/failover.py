@@ -288,7 +288,9 @@ def check_flags(pgpool: PgpoolInstance) -> Iterator[Problem]:
         # does. The flags may then be intended, and failover_command may be a leftover.
         if pgpool.follows_endpoint:
             yield Problem(flag, is_certain=False)
-        elif re.search("disallow|always", flag.word):
+        elif "disallow" in flag.word:
+            yield Problem(flag)  # no fix, because the server may be held back on purpose
+        elif "always" in flag.word:
             yield Problem(flag, fix=flag.set_to("ALLOW_TO_FAILOVER"))
 
 

@@ -9,6 +9,7 @@ from typing import Final
 from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.program_files import ScriptCall
+from outlast._internal.deployment.model.protections import is_repmgr_delayed
 from outlast._internal.deployment.model.repmgr import RepmgrNode
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 from outlast._internal.review.rules.deployment.shared import NEVER_PROMOTED, NO_CANDIDATE
@@ -111,12 +112,14 @@ def _barred(deployment: Deployment) -> Iterator[Problem]:
     is_only_manager = not _another_may_promote(deployment)
     for node in known_to(lambda node: not node.may_lead, _data_nodes(deployment)):
         if node.value("failover") in _MODES:
-            at, value = (node["priority"], 100) if node.is_automatic else (node["failover"], "automatic")
+            at = node["priority"] if node.is_automatic else node["failover"]
             # A node without promote_command and follow_command is meant for manual failover. Offer no fix for
             # it, because its repmgrd would not start with failover=automatic.
             has_commands = bool(node["promote_command"].text and node["follow_command"].text)
             is_mistake = has_commands and is_only_manager
-            fix = at.set_to(value) if is_mistake else None
+            # Only a missing failover is corrected. What the file states, or a delayed node lacks, may be intended.
+            is_forgotten = not at and node.number("priority") > 0 and not is_repmgr_delayed(node, deployment)
+            fix = at.set_to("automatic") if is_mistake and is_forgotten else None
             yield Problem(at, fix=fix, is_certain=is_mistake and _has_all_nodes(deployment))
 
 

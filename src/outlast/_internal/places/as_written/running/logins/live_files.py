@@ -20,11 +20,13 @@ from outlast._internal.places.as_written.running.logins.login import ProgramShel
 from outlast._internal.places.as_written.sandbox.hosts import TIMEOUT_S
 
 
-def live_stack(cluster: StackCluster) -> Stack:
-    """Return the user's hosts, with each of their files as it is in the lab now."""
+def live_stack(cluster: StackCluster, only: str | None = None) -> Stack:
+    """Return the user's hosts, or ``only`` the one of that name, with each file as it is in the lab now."""
     stack = stack_of(cluster.spec)
     hosts = []
     for host in stack.hosts:
+        if only not in (None, host.name):
+            continue
         files = dict(host.files)
         for path, file in host.files.items():
             with contextlib.suppress(OSError):  # a file that cannot be read keeps its content

@@ -1,0 +1,39 @@
+"""Changes a directory of hosts, and returns the steps that Outlast prints for that change."""
+
+import re
+import shutil
+from pathlib import Path
+
+from checkout import CHECKOUT
+
+from outlast._internal.places.as_written.reading.reader import read_stack
+from outlast._internal.places.as_written.steps import steps_on_hosts
+from outlast._internal.postgres.editing.diff import unified_diff
+
+ON_HOSTS = re.compile(r"On ([\w, -]+), run as root: (.*)", re.DOTALL)
+SERVERS = "db?/**/postgresql.conf"
+PATRONI = "db?/**/patroni.yml"
+
+
+def sound_cluster(manager: str, parent: Path) -> Path:
+    return shutil.copytree(CHECKOUT / "benchmarks/detection_corpus/clusters" / manager, parent / "prod")
+
+
+def change(directory: Path, *edits: tuple[str, str, str]) -> list[str]:
+    """Make edits, each a pattern of files, an old text and a new one. An empty old text appends. Return the steps."""
+    contents: dict[Path, str] = {}
+    for files, old, new in edits:
+        paths = list(directory.glob(files))
+        assert paths, files
+        for path in paths:
+            text = contents.get(path, path.read_text())
+            assert old in text, (path, old)
+            contents[path] = text.replace(old, new) if old else text + new
+    diffs = {
+        str(path): unified_diff(str(path), path.read_bytes(), text.encode()).text
+        for path, text in contents.items()
+    }
+    steps = steps_on_hosts(read_stack([str(directory)]), read_stack([str(directory)], diffs), diffs)
+    for path, text in contents.items():
+        path.write_text(text)
+    return steps
