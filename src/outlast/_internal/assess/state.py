@@ -43,6 +43,7 @@ from outlast._internal.results.history.assessment import (
 )
 from outlast._internal.results.history.coverage import open_duties, unaccepted_entries
 from outlast._internal.results.history.review import REVIEW_KEY
+from outlast._internal.results.report.postgresql_version import other_series_warning
 from outlast._internal.results.report.versions import merged_versions, unobserved_in
 
 
@@ -140,6 +141,7 @@ class AssessmentState:
         coverage = coverage_of(plan, standard_cases(cases))
         tests = [(case.experiment, run) for case in standard_cases(cases) for run in case.first.outcomes]
         differences = result.differences_of(plan.differences, runs)
+        versions = merged_versions(run.versions for run in runs)
         assessment = Assessment(
             verdict=verdict.value,
             selected_verdict=verdict.selected,
@@ -178,7 +180,8 @@ class AssessmentState:
             started=self._started,
             duration_s=round(elapsed_s, 1),
             differences=differences,
-            versions=merged_versions(run.versions for run in runs),
+            versions=versions,
+            version_warning=other_series_warning(versions, plan.spec.sections) if plan.place.has_labs else "",
             unobserved=unobserved_in(plan.spec.sections) if plan.place.has_labs else "",
             assumed=plan.assumed,
             differences_accepted=accepts_all(plan, differences),

@@ -19,6 +19,11 @@ def version_key(version: str) -> tuple[int, ...]:
     return tuple(map(int, re.findall(r"\d+", version)))
 
 
+def series_of(version: str, parts: int = 2) -> tuple[int, ...]:
+    """Return the first numbers of a version, which its bug-fix releases share."""
+    return version_key(version)[:parts]
+
+
 def is_older(version: str, other: str) -> bool:
     """Return whether a version precedes another."""
     return version_key(version) < version_key(other)

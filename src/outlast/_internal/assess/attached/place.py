@@ -37,7 +37,7 @@ from outlast._internal.places.as_written.reading.reader import stack_of
 from outlast._internal.places.as_written.running.server_review import server_review_notes
 from outlast._internal.places.as_written.scenarios.failures import StackFailures
 from outlast._internal.places.as_written.section import SYSTEM, facts_of
-from outlast._internal.places.as_written.software.choice import stated_versions
+from outlast._internal.places.as_written.software.stated import stated_versions
 from outlast._internal.places.attached.guarded import AttachedCluster
 from outlast._internal.places.attached.host_facts import NodeHosts
 from outlast._internal.places.attached.refusals import DrillRefusal, RefusalKind, drill_refusal

@@ -9,7 +9,13 @@ from typing import Final
 from rich.console import Console
 
 from outlast._internal.assess.report.changes import steps_before_patch, steps_of
-from outlast._internal.assess.report.closing_layout import OPTIONAL, USEFUL, SummaryItem, print_fitted
+from outlast._internal.assess.report.closing_layout import (
+    ESSENTIAL,
+    OPTIONAL,
+    USEFUL,
+    SummaryItem,
+    print_fitted,
+)
 from outlast._internal.assess.report.exceptions import remaining_risks
 from outlast._internal.assess.report.findings import by_severity, fails
 from outlast._internal.assess.report.labels import verdict_label
@@ -104,6 +110,8 @@ def _list_caveats(assessment: Assessment) -> Iterator[SummaryItem]:
     differences = decisive_summary(assessment.differences)
     if differences and differences not in headline(assessment):
         yield SummaryItem("Lab", sentence(differences), USEFUL, style="yellow")
+    rank = USEFUL if assessment.verdict == "fail" else ESSENTIAL
+    yield SummaryItem("Version", assessment.version_warning, rank, rows_max=3, style="yellow")
     if assessment.verdict == "fail" or assessment.failed_stage:
         return
     for failure in remaining_risks(assessment):

@@ -24,6 +24,7 @@ def add_headline(out: Lines, assessment: Assessment) -> None:
     out.prose(assessment.cluster, "dim", indent)
     out.prose(f"Tested {assessment.place}." if assessment.place else "", "dim", indent)
     out.prose(versions_line(assessment.versions), "dim", indent)
+    out.prose(assessment.version_warning, "bold yellow", indent)
     out.prose(unobserved_line(assessment.unobserved), "yellow", indent)
     for assumption in assessment.assumed:
         out.prose(f"Assumed: {assumption}.", "yellow", indent)

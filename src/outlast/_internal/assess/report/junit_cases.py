@@ -43,6 +43,7 @@ def junit(assessment: Assessment) -> str:
     figures = {
         "headline": headline(assessment),
         "summary": " ".join([answer(assessment), *acceptance_notes(assessment)]),
+        "version_warning": assessment.version_warning or None,
         "assumed": "; ".join(assessment.assumed) or None,
         "worse_with_fix": "; ".join(setback_lines(assessment)) or None,
         "replay": assessment.replay,

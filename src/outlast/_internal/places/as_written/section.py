@@ -69,6 +69,7 @@ class StackFacts(TypedDict):
             that ends normally blames only the gaps that it has met.
         unobserved: What ``outlast collect`` did not observe on the real hosts, or "".
         versions: The versions of the lab's programs. They are added when the lab is created.
+        stated_versions: The versions on the user's hosts, under the same names.
         manager: The cluster manager: its system's name, or ``streaming`` if there is none. Among
             other things, it selects the rules by which logs are interpreted.
         entry: The connection string of the clients' entry point, without a user. The string names a database only if
@@ -91,6 +92,7 @@ class StackFacts(TypedDict):
     digest: str
     unobserved: str
     versions: NotRequired[dict[str, str]]
+    stated_versions: NotRequired[dict[str, str]]
     manager: str
     entry: str
     read_ports: NotRequired[dict[str, ReadPortFacts]]

@@ -112,6 +112,7 @@ from outlast._internal.places.as_written.startup.named_objects import add_named_
 from outlast._internal.places.as_written.startup.observed_catalog import match_observed_catalog
 from outlast._internal.places.as_written.startup.obstacles import (
     require_backends,
+    require_compatible_versions,
     require_current_repmgr,
     require_dcs,
     require_reachable_nodes,
@@ -467,6 +468,7 @@ class AsWrittenSystem(System[StackCluster]):
 def _require_no_obstacle(spec: ClusterSpec, stack: Stack) -> None:
     """Raise ConfigError if the files cannot start. Its hint lists all other obstacles, and the lacking programs."""
     checks = (
+        partial(require_compatible_versions, stack),
         partial(require_dcs, stack),
         partial(require_reachable_nodes, stack),
         partial(require_superuser_rule, stack),

@@ -262,6 +262,7 @@ class Assessment:
             ``tested_with_fix`` holds the results of its runs.
         review: The results of reviewing the user's files, which needs no lab.
         versions: The version of each program that ran.
+        version_warning: A sentence that names each program of which the labs ran another series than the stated one.
         unobserved: What Outlast did not observe on the user's real hosts, and therefore had to assume in the labs.
         assumed: What the labs did for the cluster as a stand-in for the user's own tooling, such as restarting a
             service.
@@ -308,6 +309,7 @@ class Assessment:
     patch_file: str = ""
     versions: Mapping[str, str] = field(default_factory=dict)
     unobserved: str = ""
+    version_warning: str = field(default="", kw_only=True)
     only: tuple[str, ...] = ()
     not_selected: tuple[str, ...] = ()
     accepted: tuple[str, ...] = ()

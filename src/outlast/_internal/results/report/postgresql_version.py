@@ -23,18 +23,25 @@ class PostgresqlVersion:
         wanted: The cluster's ``production_version``. If that is not set, this field is the cluster's ``version``,
             or None if the drill upgraded the cluster.
         upgraded_from: The version at the start of a drill that upgraded the cluster.
+        other_series: The sentence of ``other_series_warning``, or "".
     """
 
     ran: str | None = None
     wanted: str | None = None
     upgraded_from: str | None = None
+    other_series: str = ""
 
     @classmethod
     def of(cls, versions: Mapping[str, str], cluster: Mapping[str, JSON]) -> PostgresqlVersion:
         """Read the versions from a stored run's ``versions`` and cluster document."""
         upgraded_from = _number(versions.get(UPGRADED_FROM))
         wanted = cluster.get("production_version") or (None if upgraded_from else cluster.get("version"))
-        return cls(_number(versions.get(RAN)), None if wanted is None else str(wanted), upgraded_from)
+        return cls(
+            _number(versions.get(RAN)),
+            None if wanted is None else str(wanted),
+            upgraded_from,
+            other_series_warning(versions, cluster),
+        )
 
     @property
     def label(self) -> str | None:
@@ -46,6 +53,8 @@ class PostgresqlVersion:
     @property
     def warning(self) -> str | None:
         """A warning for the verdict if the tested version differs from the wanted one, or else None."""
+        if self.other_series:
+            return self.other_series
         if self.ran is None or self.wanted is None:
             return None
         wanted = self.wanted.split(".")
@@ -58,6 +67,25 @@ class PostgresqlVersion:
     def to_document(self) -> dict[str, JSON]:
         """Return the fields that are added to a report's JSON."""
         return {"postgresql_version": self.ran, "version_warning": self.warning}
+
+
+def other_series_warning(versions: Mapping[str, str], cluster: Mapping[str, object]) -> str:
+    """Return a sentence that names each program of which another series ran than the user's files state, or ""."""
+    section = cluster.get("stack")
+    stated = section.get("stated_versions") if isinstance(section, Mapping) else None
+    others = []
+    for name, yours in stated.items() if isinstance(stated, Mapping) else ():
+        ran = versions.get(name, "").partition(" (")[0]
+        if ran and not _series(name, yours) <= _series(name, ran):
+            others.append(
+                f"{name} {ran.replace(', ', ' and ')} instead of your {yours.replace(', ', ' and ')}"
+            )
+    return f"This ran on {', and '.join(others)}." if others else ""
+
+
+def _series(name: str, versions: str) -> set[tuple[str, ...]]:
+    parts = 1 if name == RAN else 2
+    return {tuple(re.findall(r"\d+", version)[:parts]) for version in versions.split(", ")}
 
 
 def version_lines(runs: Iterable[tuple[JSON, JSON]]) -> tuple[str, ...]:

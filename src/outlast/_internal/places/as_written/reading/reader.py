@@ -49,6 +49,8 @@ from outlast._internal.places.as_written.reading.arguments import listed_files
 from outlast._internal.places.as_written.reading.known_stacks import KnownStack, recall, remember
 from outlast._internal.places.as_written.sandbox.patroni_files import hold_back
 from outlast._internal.places.as_written.section import ROUTE, SYSTEM, MonitorFacts, StackFacts, facts_of
+from outlast._internal.places.as_written.software.stated import stated_versions
+from outlast._internal.results.report.postgresql_version import RAN
 from outlast._internal.review.files.observed import unobserved
 from outlast._internal.review.next_steps import naming_next_steps
 
@@ -306,6 +308,9 @@ def _document(
         outage_s=sum(seconds for _, seconds in delays),
         outage=" + ".join(f"{name} {seconds:g} s" for name, seconds in delays),
     )
+    major = facts.version_of(stack)
+    if stated := ({RAN: str(major)} if major else {}) | stated_versions(stack):
+        section["stated_versions"] = stated
     if read_ports := read_ports_of(stack):
         section["read_ports"] = read_ports
     if slot_copies := facts.slot_copies(stack):
@@ -328,7 +333,7 @@ def _document(
         ],
         "sync": facts.sync_of(stack),
         "watchdog": any("/dev/watchdog" in host.files for host in stack.hosts),
-        "version": version if (version := facts.version_of(stack) or 0) >= _OLDEST_VERSION else None,
+        "version": major if (major or 0) >= _OLDEST_VERSION else None,
         "subnet": _OWN_SUBNET,
         "user": user,
         "database": database,

@@ -10,7 +10,6 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
-from typing import Final
 
 from pydantic import JsonValue
 
@@ -40,32 +39,10 @@ from outlast._internal.places.as_written.software.patroni_builds import (
 from outlast._internal.places.as_written.software.patroni_changes import changed_settings
 from outlast._internal.places.as_written.software.patroni_fetch import can_fetch_patroni, fetch_patroni
 from outlast._internal.places.as_written.software.postgres_features import substitute_features
+from outlast._internal.places.as_written.software.stated import LABELS
 from outlast._internal.postgres.builds.fetch_consent import may_fetch
 from outlast._internal.postgres.builds.install import PostgresInstall
 from outlast._internal.results.report.postgresql_version import RAN
-
-_LABELS: Final = {
-    "patroni": "Patroni",
-    "postgres": RAN,
-    "etcd": "etcd",
-    "consul": "Consul",
-    "repmgrd": "repmgr",
-    "pg_autoctl": "pg_auto_failover",
-    "pgpool": "Pgpool-II",
-    "pgbouncer": "PgBouncer",
-    "haproxy": "HAProxy",
-    "keepalived": "keepalived",
-    "vip-manager": "vip-manager",
-}
-
-
-def stated_versions(stack: Stack) -> dict[str, str]:
-    """Return the version of each program on the user's hosts. Differing versions are joined with commas."""
-    found = {
-        label: {host.versions[program] for host in stack.hosts if program in host.versions}
-        for program, label in _LABELS.items()
-    }
-    return {label: ", ".join(sorted(own, key=version_key)) for label, own in found.items() if own}
 
 
 @cache
@@ -155,12 +132,12 @@ class LabPrograms:
     def _versions(self) -> dict[str, str]:
         """Return the version of each program in the lab. Differing versions are joined with commas."""
         found: dict[str, set[str]] = {RAN: {self.postgres.version}}
-        for service in running(self.stack, *_LABELS):
+        for service in running(self.stack, *LABELS):
             if version := self._version(service):
-                found.setdefault(_LABELS[service.program], set()).add(version)
+                found.setdefault(LABELS[service.program], set()).add(version)
         return {
             label: ", ".join(sorted(found[label], key=version_key))
-            for label in _LABELS.values()
+            for label in LABELS.values()
             if label in found
         }
 
@@ -168,7 +145,7 @@ class LabPrograms:
         """Adapt the deployment's files to the chosen builds, and return how the lab differs from the user's hosts."""
         found = list(substitute_features(self.stack, self.postgres))
         found += leave_out_foreign_parameters(self.stack, self.postgres.major)
-        for service in running(self.stack, *_LABELS):
+        for service in running(self.stack, *LABELS):
             found += self._mismatches(service)
         return list(dict.fromkeys(found))
 
@@ -222,9 +199,9 @@ class LabPrograms:
                 yield self._mismatch("postgres", stated, self.postgres.version)
         stated = host.versions.get(name, "")
         if version and (not stated or is_older(version, stated)) and (program := self._program(service)):
-            yield from leave_out_newer_settings(service, program, f"{_LABELS[name]} {version}")
+            yield from leave_out_newer_settings(service, program, f"{LABELS[name]} {version}")
         if name == "pgpool" and version_key(version) >= (4, 2) and is_older(stated or "0", "4.2"):
-            yield from leave_out_old_pgpool_settings(service, f"{_LABELS[name]} {version}")
+            yield from leave_out_old_pgpool_settings(service, f"{LABELS[name]} {version}")
         if name == "postgres" or not stated or not version or stated == version:
             return
         mismatch = self._mismatch(name, stated, version)
@@ -238,7 +215,7 @@ class LabPrograms:
     def _mismatch(self, program: str, stated: str, version: str) -> LabDifference:
         return LabDifference(
             file=self.stack.versions_file.origin if self.stack.versions_file else self.stack.origin,
-            yours=f"{_LABELS[program]} {stated}",
+            yours=f"{LABELS[program]} {stated}",
             lab=f"the lab runs {version}",
             decisive=False,
         )

@@ -15,6 +15,7 @@ from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.etcd import member_of
 from outlast._internal.deployment.model.patroni import local_config
 from outlast._internal.deployment.model.repmgr import RepmgrNode
+from outlast._internal.deployment.model.version_conflicts import version_conflicts
 from outlast._internal.deployment.services import HostService, running, services_of
 from outlast._internal.places.as_written.production.entry import listeners_of, virtual_addresses
 from outlast._internal.places.as_written.startup.file_checks import may_change_before_start
@@ -29,6 +30,17 @@ def require_current_repmgr(stack: Stack) -> None:
                 file=node.settings.root.file,
                 hint="add --review-only, or convert a copy as in the chapter on upgrading in repmgr's manual",
             )
+
+
+def require_compatible_versions(stack: Stack) -> None:
+    """Raise ConfigError if the stated versions cannot work. A lab with other versions might pass."""
+    for conflict in version_conflicts(Deployment.of(stack)):
+        raise ConfigError(
+            conflict.problem.rstrip("."),
+            file=conflict.at.file,
+            line=conflict.at.line,
+            hint=conflict.correction,
+        )
 
 
 def require_reachable_nodes(stack: Stack) -> None:
