@@ -239,3 +239,10 @@ def test_accepting_downtime_is_suggested_only_for_a_program_that_recovered(has_r
     failure = replace(SWITCHOVER, outage_ended=has_recovered, fails_with=(SLOW,))
     assessment = failing_assessment(program="python app.py", tested=(failure,))
     assert ("switchover:downtime" in summary(assessment)) is has_recovered
+
+
+def test_the_summary_and_the_page_name_a_program_of_another_series():
+    warning = "This ran on etcd 3.5.1 instead of your 3.6.4."
+    assessment = replace(stuck_pooler_assessment(), version_warning=warning)
+    assert f"  Version {warning}" in closing(assessment)
+    assert warning in html(assessment) and warning in junit(assessment)
