@@ -41,4 +41,6 @@ def test_the_drill_stops_there_and_shows_the_servers_own_error(tmp_path, ending)
     assert [fault["targets"] for fault in report["faults"]] == [["db2"]]
     checks = {check["name"]: check for check in report["checks"]}
     assert checks["recovery"]["cause"]["rule"] == "limit-below-primary"
+    if not ending:
+        assert "insufficient parameter settings" in checks["fault_effects"]["cause"]["sentence"]
     assert checks["outage"]["verdict"] == "pass"

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import json
+import re
+import signal
 import subprocess
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -13,8 +15,9 @@ from pathlib import Path
 import psycopg
 import pytest
 from plain_servers import _AS_USER, PlainServers, _free_port, plain_servers
-from program import outlast
+from program import Done, outlast
 from skips import needs
+from strangers import write_json
 from waiting import until
 
 from outlast._internal.base.errors import UnavailableError
@@ -152,3 +155,41 @@ async def test_another_databases_counters_must_move_twice(
     monkeypatch.setattr(other_writers, "WATCH_S", 0)
     monkeypatch.setattr(other_writers, "fetch_within", counters)
     assert await other_writers._evidence(None) == evidence
+
+
+def test_the_hint_about_a_database_of_its_own_covers_the_poolers_entry(tmp_path: Path) -> None:
+    port, config = _free_port(), tmp_path / "pooler.ini"
+    (tmp_path / "users").write_text('"postgres" ""\n')
+    drill = {"name": "writes", "workload": {"append": {"clients": 1, "rate": 20}}, "duration": 1}
+
+    def run_workload(database: str) -> Done:
+        nodes = [{"name": name, "host": "127.0.0.1", "port": own} for name, own in servers.ports.items()]
+        clients = f"host=127.0.0.1 port={port} user=postgres dbname={database}"
+        document = {"name": "shop", "nodes": nodes, "user": "postgres", "database": database}
+        file = write_json(tmp_path / "shop.json", document | {"clients": clients, "allow": ["load"]})
+        assert outlast("attach", file).code == 0
+        return outlast("drill", write_json(tmp_path / "writes.json", drill), "--lab", "shop")
+
+    with plain_servers(tmp_path) as servers:
+        servers.sql("CREATE PUBLICATION feed FOR ALL TABLES")
+        entry = f"host=127.0.0.1 port={servers.ports['db1']}"
+        config.write_text(
+            f"[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\nauth_type = trust\n"
+            f"auth_file = {tmp_path}/users\n[databases]\npostgres = {entry} dbname=postgres\n"
+        )
+        with subprocess.Popen([*_AS_USER, "pgbouncer", "-q", str(config)]) as pooler:
+            try:
+                until(lambda: answers(f"host=127.0.0.1 port={port} user=postgres"), "PgBouncer")
+                hint = " ".join(run_workload("postgres").err.split())
+                servers.sql(re.findall(r"CREATE DATABASE[^,]+", hint)[0])
+                servers.settle()
+                ((name, option),) = re.findall(
+                    r"entry for (\w+) under \[databases\].*? with (dbname=\w+)", hint
+                )
+                config.write_text(f"{config.read_text()}{name} = {entry} {option}\n")
+                pooler.send_signal(signal.SIGHUP)
+                done = run_workload(name)
+                assert done.code == 0, done
+            finally:
+                pooler.kill()
+                outlast("detach", "shop")

@@ -7,6 +7,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+import yaml
 
 from outlast._internal.base.errors import ClusterError
 from outlast._internal.places.attached.eligibility import Eligibility
@@ -189,3 +190,14 @@ async def test_a_consumer_is_not_disconnected_while_patroni_would_drop_its_slot(
     fault = "process_kill" if params else "host_power_off"
     with pytest.raises(SlotLossError, match="drops that slot") if is_refused else nullcontext():
         await refuse_harmful_fault(attached, fault, [target], params, "db1")
+
+
+@pytest.mark.parametrize(("name", "database"), [("feed", "shop"), ("0123", "on"), ("no", 'My: {"shop"}')])
+async def test_patronis_parser_reads_the_printed_setting(name, database) -> None:
+    standby = server(None, FEEDBACK)
+    slot = SLOT | {"slot_name": name, "database": database}
+    attached = cluster(slot, Eligibility(copied_slots=frozenset()), db2=standby, db3=standby)
+    with pytest.raises(SlotLossError) as raised:
+        await refuse_slot_loss(attached, "switch over")
+    expected = {name: {"type": "logical", "database": database, "plugin": "pgoutput"}}
+    assert yaml.safe_load(raised.value.hint.splitlines()[-1]) == {"slots": expected}

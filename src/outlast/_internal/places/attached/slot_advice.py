@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-import math
+import json
+import re
 import shlex
 from collections.abc import Sequence
 from typing import Final
 
-import yaml
 from psycopg.conninfo import make_conninfo
 
 from outlast._internal.places.attached.logical_slots import EndangeredSlot, SlotCopier, SlotSurvey
 from outlast._internal.places.attached.spec import AttachedSpec
 
 _FAILOVER_SLOTS_SINCE: Final = 17
+_YAML_WORDS: Final = ("on", "off", "yes", "no", "true", "false", "null")
 _PERMANENT_SLOTS: Final = (
     "Add the setting below to Patroni's dynamic configuration, with patronictl edit-config or in your operator's "
     "manifest, and leave postgresql.use_slots on. Patroni then restarts each standby to copy the slot."
@@ -74,12 +75,17 @@ def slot_advice(survey: SlotSurvey, attached: AttachedSpec, closing: str = "") -
 
 
 def _slots_setting(slots: Sequence[EndangeredSlot]) -> str:
-    entries = {
-        slot.name: {"type": "logical", "database": slot.database, "plugin": slot.plugin} for slot in slots
-    }
-    return (
-        "slots: " + yaml.safe_dump(entries, default_flow_style=True, sort_keys=False, width=math.inf).strip()
-    )
+    entries = []
+    for slot in slots:
+        name, database, plugin = map(_as_yaml, (slot.name, slot.database, slot.plugin))
+        entries.append(f"{name}: {{type: logical, database: {database}, plugin: {plugin}}}")
+    return f"slots: {{{', '.join(entries)}}}"
+
+
+def _as_yaml(name: str) -> str:
+    """Quote a name unless Patroni's YAML 1.1 parser is sure to read it as text."""
+    is_plain = re.fullmatch(r"[a-z][a-z0-9_]*", name) and name not in _YAML_WORDS
+    return name if is_plain else json.dumps(name, ensure_ascii=False)
 
 
 def _failover_command(slot: EndangeredSlot) -> str:

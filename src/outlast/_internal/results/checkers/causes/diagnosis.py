@@ -134,7 +134,7 @@ class Diagnostician:
         failed_commands = [fault for fault in history.faults if fault.ending == Ending.FAILED]
         if finding.name == "fault_effects" and failed_commands:
             lines = self._errors_during(failed_commands[0], history)
-            logged = f" Meanwhile, {lines[0].host} logged: {lines[0].text}" if lines else ""
+            logged = f" Meanwhile, {lines[0].node} logged: {lines[0].text}" if lines else ""
             return Cause("command-failed", f"A command in the drill's timeline failed.{logged}", lines)
         if history.final is None and (finding.verdict, finding.obstacle) == (
             Verdict.UNKNOWN,
