@@ -24,6 +24,9 @@ PGBACKREST = """\
 [global]
 repo1-type=s3
 repo1-s3-bucket=shop
+repo1-s3-endpoint=s3.example.invalid
+repo1-s3-region=one
+repo1-s3-key-type=auto
 repo1-path=/shop
 repo1-retention-full=2
 start-fast=y

@@ -119,21 +119,23 @@ def test_a_remote_repository_becomes_a_listed_directory(tmp_path, options):
     text = f"[global]\n{options}\nrepo1-path=/shop\nrepo1-retention-full=2\n"
     spec = spec_of(cluster(tmp_path, PUSH, **{"etc/pgbackrest.conf": text}))
     stack = stack_of(spec)
-    (directory,) = shared_directories(stack)
-    lines = stack.hosts[0].text("/etc/pgbackrest.conf").split()
-    assert lines == ["[global]", f"repo1-path={directory}", "repo1-retention-full=2"]
+    assert stack.hosts[0].text("/etc/pgbackrest.conf") == text
+    assert not [difference for difference in spec.differences if difference.decisive]
     assert unconfirmed_shares(stack) == []
     assert {difference.decisive for difference in spec.differences if "repository" in difference.yours} == {
         False
     }
 
 
-def test_hosts_with_different_buckets_share_no_repository(tmp_path):
-    directory = cluster(
-        tmp_path, PUSH, **{"etc/pgbackrest.conf": "[global]\nrepo1-type=s3\nrepo1-s3-bucket=a\n"}
-    )
-    edit(directory, "db3/etc/pgbackrest.conf", "bucket=a", "bucket=b")
-    assert len(shared_directories(stack_of(spec_of(directory)))) == 2
+def test_another_stanza_does_not_move_the_archive_and_a_listed_directory_is_always_shared(tmp_path):
+    text = "[global]\nrepo1-path=/srv/backups\n[shop]\npg1-path=/data\n[billing]\nrepo1-path=/srv/billing\n"
+    files = {"etc/pgbackrest.conf": text, "etc/outlast/shared": "/srv/other/\n/etc/ssl\n"}
+    spec = spec_of(cluster(tmp_path, PUSH, **files))
+    assert unconfirmed_shares(stack_of(spec)) == ["/srv/backups"]
+    assert shared_directories(stack_of(spec))[:2] == ["/srv/backups", "/srv/other"]
+    assert {difference.yours for difference in spec.differences if difference.decisive} == {
+        "/etc/ssl is shared"
+    }
 
 
 @pytest.mark.parametrize(("methods", "expected"), [("[restore]", True), ("[restore, basebackup]", False)])

@@ -14,9 +14,10 @@ from outlast._internal.deployment.hosts import HostFile, StackHost
 from outlast._internal.deployment.services import running, services_at_boot, services_of, usual_config
 from outlast._internal.deployment.stack.facts import delays
 from outlast._internal.places.as_written.guest.conditions import unmet_condition
-from outlast._internal.places.as_written.production.archive import shared_directories, stanza_command
+from outlast._internal.places.as_written.production.archive import archive_directories
 from outlast._internal.places.as_written.production.auth_query import supplied_function
 from outlast._internal.places.as_written.production.entry import virtual_addresses
+from outlast._internal.places.as_written.production.pgbackrest import pgbackrest_command
 from outlast._internal.places.as_written.reading.reader import read_stack
 from outlast._internal.places.as_written.running import archiver
 from outlast._internal.places.as_written.running.cluster import StackCluster
@@ -214,8 +215,8 @@ def test_the_hosts_share_their_archive(prod, archive, restore, config, shared):
     )
     edit(prod / "db1" / PATRONI, "  parameters:\n", lines)
     stack = read(prod, {"etc/pgbackrest.conf": f"[global]\n{config}\n"})
-    assert shared_directories(stack) == shared
-    assert ("--stanza=a" in stanza_command(stack, stack.hosts[0])) is archive.startswith("pgbackrest")
+    assert archive_directories(stack) == shared
+    assert ("--stanza=a" in pgbackrest_command(stack, stack.hosts[0])) is archive.startswith("pgbackrest")
 
 
 def test_a_failing_archiver_is_reported_with_its_commands_error(tmp_path):
@@ -334,5 +335,5 @@ def test_the_stanza_is_that_of_the_effective_archive_command(prod):
     edit(prod / "db1" / PATRONI, "  parameters:\n", parameters.format("local"))
     (prod / "patroni-live.yml").write_text("ttl: 30\npostgresql:\n" + parameters.format("live"))
     stack = read(prod)
-    assert "--stanza=local" in stanza_command(stack, stack.hosts[0])
-    assert "--stanza=live" in stanza_command(stack, stack.hosts[1])
+    assert "--stanza=local" in pgbackrest_command(stack, stack.hosts[0])
+    assert "--stanza=live" in pgbackrest_command(stack, stack.hosts[1])

@@ -83,3 +83,16 @@ async def test_a_fix_is_not_verified_by_a_step_that_ended_early(assess, before, 
     result = await assess(labs(step), selection=FailureSelection(accepted=("tour-a:downtime",)))
     remedies = (result.recommendation, result.findings[0].remedy)
     assert [bool(remedy and remedy.verified) for remedy in remedies] == [recommended, own]
+
+
+async def test_a_duty_that_the_lab_cannot_decide_keeps_its_reason_and_runs_once(assess):
+    runs = []
+    undecided = replace(REJOINED, state="untested", reason="the lab is too old", is_inconclusive=True)
+
+    def step(spec):
+        runs.append(spec)
+        return Happening(duties=[duty_cell("a", "loss is survived", "proved"), undecided])
+
+    result = await assess(labs(step))
+    assert (result.verdict, len(runs)) == ("unknown", 1)
+    assert [cell.reason for cell in result.coverage if cell.duty == "rejoins"] == ["the lab is too old"]

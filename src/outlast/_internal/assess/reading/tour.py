@@ -47,6 +47,9 @@ def add_duties(outcome: RunOutcome, run: ShownRun, experiment: Experiment) -> Ru
             duties.append(duty)
     outcome = add_failed_duties(outcome, [duty for duty in duties if duty.state == "failed"])
     outcome = replace(outcome, duties=tuple(_time_duty(duty, outcome, experiment) for duty in duties))
+    planned = {duty.task for duty in experiment.failure.duties}
+    if reasons := [duty.reason for duty in duties if duty.is_inconclusive and duty.task in planned]:
+        return replace(outcome, gap=reasons[0])
     missing = undecided_duties(experiment.failure.duties, duties)
     if missing and not outcome.gap and check.verdict is Verdict.PASS:
         first = missing[0]
@@ -61,7 +64,7 @@ def _counts(duty: HostDuty, outcome: RunOutcome, run: ShownRun) -> bool:
     """Return whether a duty enters the matrix. A disturbed step proves nothing, but what it saw fail counts."""
     if duty.state == "failed":
         return not is_void(classify_duty(duty, outcome), run)
-    return outcome.rules_anything_out
+    return duty.is_inconclusive or outcome.rules_anything_out
 
 
 def add_failed_duties(outcome: RunOutcome, failed: Sequence[HostDuty]) -> RunOutcome:

@@ -349,6 +349,8 @@ class CollectedHost:
         programs.update(
             f"{top}/postgres" for top in re.findall(r"/usr/(?:lib/postgresql/|pgsql-)\d+/bin", text)
         )
+        if "pgbackrest" in text:
+            programs.add("pgbackrest")
         if others := sorted(program for program in programs if posixpath.basename(program) not in running):
             found = (await ask(self.live.access, scripts.VERSIONS, others))["version"]
             self.versions = {name: text for name, text in found.items() if re.search(r"\d\.\d", text)}

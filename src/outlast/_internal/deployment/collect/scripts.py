@@ -92,7 +92,7 @@ RESOLVE: Final = (
 )
 VERSIONS: Final = r"""
 for program; do
-  case $program in *haproxy) flag=-v;; *) flag=--version;; esac
+  case $program in *haproxy) flag=-v;; *pgbackrest) flag=version;; *) flag=--version;; esac
   command -v "$program" >/dev/null && { record version "${program##*/}"; timeout 20 "$program" $flag 2>&1 | sed q; }
 done
 """

@@ -293,6 +293,8 @@ class FeatureDuties:
             if entry.name:
                 reason = f"{before.name} did not work before or after the faults: {before.detail}"
                 return replace(_duty(before, reason), name=entry.name, never_worked=True)
+        elif before.kind is FeatureKind.ARCHIVING and before.is_required:
+            return self._failure(before, at_first)
         elif before.node and step.primary not in self._visited:
             (state,) = await self._features.recheck_features([before], now_ns())
             if state.level:
@@ -300,7 +302,8 @@ class FeatureDuties:
             if before.is_required:
                 return self._failure(replace(state, node=""), step.when)
         untested = _duty(before, f"it did not work in the lab even before the faults: {before.detail}")
-        return replace(untested, is_testable=before.is_required)
+        is_testable = before.is_required or before.is_inconclusive
+        return replace(untested, is_testable=is_testable, is_inconclusive=before.is_inconclusive)
 
     def _failure(self, state: FeatureState, when: str) -> HostDuty:
         self.failed[state.name] = replace(state, detail=f"{when}: {state.detail}")

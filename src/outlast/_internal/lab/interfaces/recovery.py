@@ -1,6 +1,7 @@
 """What the tour needs to prove that a standby catches up, that a node is rebuilt, and that a backup restores.
 
-A method raises ClusterError if the user's method fails, and UnavailableError if the lab cannot try it.
+A method raises ClusterError if the user's method fails, and UnavailableError if the lab cannot try it. If the lab tried
+it and may itself be why it failed, that is an InconclusiveError.
 """
 
 from __future__ import annotations
@@ -9,8 +10,14 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
+from outlast._internal.base.errors import UnavailableError
+
 if TYPE_CHECKING:
     from outlast._internal.results.history.history import RestoredRead
+
+
+class InconclusiveError(UnavailableError):
+    """Something failed, and the lab may be the cause. Its duty is untested and prevents a pass."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,6 +31,7 @@ class UsedMethod:
         is_needless_fallback: Whether that choice failed although the lab had all that it needs.
         trouble: What went wrong, or would explain a failure, as a clause. It may be "".
         doubt: Why a success proves nothing about the user's own method, as a clause, or "".
+        is_inconclusive: Whether the lab may be the cause of `trouble`.
         evidence: What shows that this method did the work, such as a line of the manager's log.
     """
 
@@ -35,6 +43,7 @@ class UsedMethod:
     doubt: str = ""
     is_users_job: bool = False
     evidence: tuple[str, ...] = ()
+    is_inconclusive: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,7 +134,7 @@ class Recovery(Protocol):
     async def restore(
         self, target: ChosenTime | None, queries: Mapping[str, str] | None = None
     ) -> RestoredRead:
-        """Restore the last backup on an empty host, and read it. A failure is returned as ``trouble``.
+        """Restore the last backup on an empty host, and read it. A failure of the user's is returned as ``trouble``.
 
         Args:
             target: None for the end of the archive.

@@ -56,6 +56,10 @@ class FeaturedServers(ProbedServers):
         """Return why the WAL that the primary has archived is of no use to the other nodes, or ""."""
         return ""
 
+    async def _blame_archive(self, broken: FeatureState, primary: str) -> FeatureState:
+        """Return the state of an archive that is broken before any fault, with what is known of the cause."""
+        return broken
+
     async def managed_slots(self) -> Collection[str]:
         """Return the logical slots that the manager maintains, after giving it time to copy them to the standbys."""
         return ()
@@ -66,6 +70,8 @@ class FeaturedServers(ProbedServers):
         ports = [name for name, entry in self.client_entries().items() if entry.kind is FeatureKind.READ_PORT]
         async with self._primary_session() as primary:
             archive = await archiving.before_faults(primary, is_expected=self._is_archive_named())
+            if archive and not archive.level:
+                archive = await self._blame_archive(archive, primary.name)
             states = [
                 await replication.synchronous_if_configured(primary),
                 await self._checked_archive(archive, primary) if archive else None,

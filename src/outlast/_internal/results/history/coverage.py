@@ -52,6 +52,7 @@ class HostDuty:
         risks: Sentences about what endangers the data although it fails no duty, such as having no backup.
         subject: See ``Duty``.
         evidence: What was seen of a proved duty, such as a row that came back or a line of the manager's log.
+        is_inconclusive: Whether it is untested for a reason that every further run would meet too.
     """
 
     host: str
@@ -72,6 +73,7 @@ class HostDuty:
     kind: DutyKind
     subject: str = ""
     evidence: tuple[str, ...] = ()
+    is_inconclusive: bool = False
 
     @classmethod
     def untested(cls, host: str, duty: Duty, reason: str = "", *, step: str = "") -> HostDuty:
@@ -82,6 +84,11 @@ class HostDuty:
     def untestable(cls, host: str, duty: Duty, reason: str) -> HostDuty:
         """Return a duty that no step can test here, and that does not prevent a pass."""
         return replace(cls.untested(host, duty, reason), is_testable=False)
+
+    @classmethod
+    def inconclusive(cls, host: str, duty: Duty, reason: str) -> HostDuty:
+        """Return a duty that was tried, but that the lab cannot decide. It prevents a pass, and is not tried again."""
+        return replace(cls.untested(host, duty, reason), is_inconclusive=True)
 
     @classmethod
     def from_document(cls, document: Mapping[str, Any]) -> HostDuty:
@@ -114,7 +121,7 @@ class HostDuty:
     @property
     def is_decided(self) -> bool:
         """Whether another run of the same step has nothing to add."""
-        return self.state != "untested" or not self.is_testable or self.never_worked
+        return self.state != "untested" or not self.is_testable or self.never_worked or self.is_inconclusive
 
 
 def as_cause(clause: str) -> str:

@@ -92,6 +92,7 @@ class FeatureState:
         sources: For a named consumer, the node of each of its connections.
         evidence: What a query returned about a working feature, if that adds to ``detail``.
         is_assumed: Whether the feature shows no error, but was not seen to work either. That proves no duty.
+        is_inconclusive: Whether it is broken, and both the user's files and the lab may be why. That prevents a pass.
     """
 
     kind: FeatureKind
@@ -108,6 +109,7 @@ class FeatureState:
     sources: tuple[str, ...] = ()
     evidence: str = ""
     is_assumed: bool = False
+    is_inconclusive: bool = False
 
 
 @dataclass(frozen=True, slots=True)

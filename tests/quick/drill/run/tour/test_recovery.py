@@ -6,6 +6,7 @@ import pytest
 from recovering_cluster import WRITES_BEFORE_TARGET, RecoveringCluster, rebuild_step, restore_step
 
 from outlast._internal.base.errors import ClusterError
+from outlast._internal.lab.interfaces.recovery import InconclusiveError
 
 pytestmark = pytest.mark.usefixtures("virtual_clock")
 CATCHES_UP, REBUILT, RESTORES = "db3 catches up", "db3 is rebuilt", "cluster a backup restores"
@@ -61,6 +62,20 @@ async def test_a_method_that_was_not_seen_to_work_prevents_a_pass():
 async def test_a_rebuild_fails_without_the_backup_that_it_needs():
     step = await rebuild_step(RecoveringCluster(needs_backup=True, backup_error=ClusterError("no stanza")))
     assert step.failed == {REBUILT: "db3 needs a backup to be rebuilt from: no stanza"}
+
+
+async def test_a_backup_that_the_lab_may_have_broken_leaves_both_duties_open():
+    cluster = RecoveringCluster(needs_backup=True, backup_error=InconclusiveError("no route to the archive"))
+    for step, name in ((await restore_step(cluster), RESTORES), (await rebuild_step(cluster), REBUILT)):
+        duty = step.duties[name]
+        assert (duty.state, duty.is_testable, duty.is_decided) == ("untested", True, True)
+        assert duty.reason.endswith("no route to the archive")
+
+
+async def test_a_fallback_that_the_labs_version_may_explain_is_no_failure():
+    method = replace(METHOD, is_needless_fallback=True, trouble="invalid option", is_inconclusive=True)
+    step = await rebuild_step(RecoveringCluster(method=method))
+    assert (step.failed, list(step.untested), step.untestable) == ({}, [REBUILT], set())
 
 
 async def test_a_restore_holds_its_backup_and_the_rows_that_came_back():

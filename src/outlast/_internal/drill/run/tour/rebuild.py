@@ -15,7 +15,7 @@ from outlast._internal.drill.run.tour.proofs import StepProofs
 from outlast._internal.drill.run.tour.replay import ReplayProbe
 from outlast._internal.drill.run.tour.steering import settle
 from outlast._internal.drill.run.tour.takeover import make_primary
-from outlast._internal.lab.interfaces.recovery import Absence, UsedMethod
+from outlast._internal.lab.interfaces.recovery import Absence, InconclusiveError, UsedMethod
 from outlast._internal.results.history.coverage import HostDuty
 from outlast._internal.results.history.duties import CATCHES_UP, REBUILT
 
@@ -32,16 +32,18 @@ async def prove_rebuild(proofs: StepProofs) -> None:
     absence = await proofs.recovery.prepare_absence(node, primary)
     stop = await proofs.faults.start_planned()
     with _pausing_commits(proofs, stop):
+        untested = HostDuty.untestable
         try:
             await _stay_away(proofs, absence)
         except UnavailableError as error:
             absence.way_back, absence.obstacle = "", error.message
+            if isinstance(error, InconclusiveError):
+                untested = HostDuty.inconclusive
         if absence.way_back:
             await proofs.faults.heal(stop)
             await _prove_catch_up(proofs, absence, node, primary)
         else:
-            untested = HostDuty.untestable(node, CATCHES_UP, absence.obstacle)
-            proofs.record(_with_facts(untested, absence))
+            proofs.record(_with_facts(untested(node, CATCHES_UP, absence.obstacle), absence))
         if has_backup:
             if absence.way_back:
                 stop = await proofs.faults.start_planned()
@@ -67,7 +69,7 @@ async def _back_up_for(proofs: StepProofs, node: str, primary: str) -> bool:
         await proofs.recovery.back_up(primary)
     except UnavailableError as error:
         reason = f"its method needs a backup, but {error.message}"
-        proofs.record(HostDuty.untestable(node, REBUILT, reason))
+        proofs.record(HostDuty.inconclusive(node, REBUILT, reason))
     except ClusterError as error:
         proofs.waits.rule_out_slow_copy(error.message, since_ns)
         proofs.fail(node, REBUILT, f"{node} needs a backup to be rebuilt from", cause=error.message)
@@ -148,6 +150,8 @@ def _not_rebuilt(node: str, method: UsedMethod, trouble: str) -> str:
 
 def _end_without(proofs: StepProofs, node: str, reason: str, method: UsedMethod) -> NoReturn:
     """Fail the duty of a node that did not come back, and end the step."""
+    if method.is_inconclusive:
+        raise StepHinderedError(f"{node} was not rebuilt: {method.trouble}")
     duty = HostDuty.untested(node, REBUILT)
     proofs.record(duty.as_failed(reason, label=method.label, cause=method.trouble))
     proofs.has_timed_out = True
@@ -158,7 +162,9 @@ def _judge_method(proofs: StepProofs, method: UsedMethod, replay: ReplayProbe) -
     """Decide the duty of a node that is back. It counts only if the method that was seen to work is the right one."""
     node = replay.node
     duty = HostDuty.untested(node, REBUILT)
-    if method.is_needless_fallback:
+    if method.is_needless_fallback and method.is_inconclusive:
+        proofs.record(HostDuty.inconclusive(node, REBUILT, f"{node} fell back, because {method.trouble}"))
+    elif method.is_needless_fallback:
         proofs.fail(node, REBUILT, f"{node} silently fell back to {method.description}", cause=method.trouble)
     elif method.doubt:
         proofs.record(replace(duty, reason=f"{node} streamed again, but {method.doubt}"))

@@ -11,7 +11,7 @@ from outlast._internal.drill.run.tour.endings import StepHinderedError
 from outlast._internal.drill.run.tour.proofs import StepProofs
 from outlast._internal.drill.run.tour.steering import settle
 from outlast._internal.drill.run.tour.takeover import fail_over
-from outlast._internal.lab.interfaces.recovery import UsedMethod
+from outlast._internal.lab.interfaces.recovery import InconclusiveError, UsedMethod
 from outlast._internal.results.checkers.base import Verdict
 from outlast._internal.results.checkers.durability.restorable import Restorable
 from outlast._internal.results.history.coverage import NO_BACKUP, WHOLE_CLUSTER, HostDuty
@@ -57,9 +57,7 @@ async def prove_restore(proofs: StepProofs) -> None:
         backup = await recovery.back_up(primary)
         await recovery.let_time_pass(primary)
     except UnavailableError as error:
-        proofs.record(HostDuty.untestable(WHOLE_CLUSTER, RESTORES, error.message))
-        await _wait_for_commit(proofs)
-        await proofs.prove_path(primary, now_ns())
+        await _leave_untested(proofs, error)
         return
     except ClusterError as error:
         proofs.waits.rule_out_slow_copy(error.message, since_ns)
@@ -72,7 +70,11 @@ async def prove_restore(proofs: StepProofs) -> None:
     target = await recovery.choose_time(await proofs.primary())
     await _wait_for_commit(proofs)
     since_ns = now_ns()
-    read = await recovery.restore(target)
+    try:
+        read = await recovery.restore(target)
+    except InconclusiveError as error:
+        await _leave_untested(proofs, error)
+        return
     if read.trouble:
         proofs.waits.rule_out_slow_copy(read.trouble, since_ns)
     later_risk = ""
@@ -80,6 +82,12 @@ async def prove_restore(proofs: StepProofs) -> None:
         later_risk = await recovery.later_backup_risk(await proofs.primary())
     tried = _TriedRestore(backup, read, bool(proofs.step.successor), later_risk)
     proofs.decided_by_history.append(tried.duty)
+
+
+async def _leave_untested(proofs: StepProofs, error: UnavailableError) -> None:
+    proofs.record(HostDuty.inconclusive(WHOLE_CLUSTER, RESTORES, error.message))
+    await _wait_for_commit(proofs)
+    await proofs.prove_path(await proofs.primary(), now_ns())
 
 
 async def _wait_for_commit(proofs: StepProofs) -> None:

@@ -35,6 +35,7 @@ from outlast._internal.places.as_written.differences.program_calls import (
     WrittenCall,
     written_calls,
 )
+from outlast._internal.places.as_written.differences.remote_repositories import ACCESS_OPTION
 from outlast._internal.places.as_written.production.entry import virtual_addresses
 from outlast._internal.places.as_written.software.packages import provider_of
 from outlast._internal.places.as_written.software.programs import is_fetched, layers, locate
@@ -165,7 +166,8 @@ def missing_program_effect(name: str) -> str:
 
 def _note_references(stack: Stack, host: StackHost, file: HostFile, known: set[str]) -> None:
     """Record the hosts and files that a file names and the lab lacks."""
-    for number, line in enumerate(without_comments(file.text).split("\n"), start=1):
+    for number, written in enumerate(without_comments(file.text).split("\n"), start=1):
+        line = ACCESS_OPTION.sub("", written)
         differ = partial(stack.differ, file.origin, line=number)
         if _CLOUD.search(line):
             differ("this line calls a cloud or container API", "the lab has no route to it")

@@ -13,8 +13,7 @@ from outlast._internal.deployment.model.parameters import ServerParameters
 from outlast._internal.deployment.stack.facts import host_facts
 from outlast._internal.places.as_written.production.archive import (
     archive_command,
-    pgbackrest_command,
-    shared_directories,
+    archive_directories,
 )
 from outlast._internal.places.as_written.production.backup_jobs import (
     BASEBACKUP,
@@ -24,6 +23,7 @@ from outlast._internal.places.as_written.production.backup_jobs import (
     other_tool,
     with_scripts,
 )
+from outlast._internal.places.as_written.production.pgbackrest import pgbackrest_command
 from outlast._internal.places.as_written.production.settings import recovery_setting
 from outlast._internal.postgres.archive_commands import stores_nothing
 from outlast._internal.results.history.coverage import WHOLE_CLUSTER, HostDuty
@@ -112,7 +112,7 @@ def _with_restore_command(stack: Stack, nodes: list[StackHost], command: str) ->
     if not files or files[-1][1] not in _READERS:
         return BackupPlan(obstacle="your files do not show how another host would read the WAL archive")
     directory, suffix = files[-1]
-    if posixpath.normpath(directory) not in shared_directories(stack):
+    if posixpath.normpath(directory) not in archive_directories(stack):
         remedy = f"if your hosts share it, list it in each HOST{SHARED}"
         return BackupPlan(
             obstacle=f"nothing shows that another host can read the archive in {directory}; {remedy}"

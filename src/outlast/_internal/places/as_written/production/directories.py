@@ -23,7 +23,7 @@ from outlast._internal.deployment.stack.named_directories import (
     directories_named,
     is_at_or_above,
 )
-from outlast._internal.places.as_written.production.archive import shared_directories
+from outlast._internal.places.as_written.production.archive import archive_directories
 from outlast._internal.places.as_written.production.observed import lacks_directory, observed_directories
 
 _PACKAGED: Final = re.compile(
@@ -104,7 +104,7 @@ def supplied_directories(stack: Stack, host: StackHost) -> list[SuppliedDirector
 def _unconfirmed(stack: Stack, host: StackHost, mentions: Sequence[DirectoryMention]) -> Iterator[str]:
     """Yield each mentioned directory once, unless something shows that it exists."""
     data = host_facts(host)["data"].rstrip("/") or "/nonexistent"
-    filled_by_programs = [data, *shared_directories(stack)]
+    filled_by_programs = [data, *archive_directories(stack)]
     existing = [*host.files, *host.empty_directories, postgres_home(host), *filled_by_programs]
     existing += directories_created(host.text(FIRST_BOOT))
     existing += observed_directories(stack, host)

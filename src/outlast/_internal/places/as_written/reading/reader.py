@@ -29,7 +29,7 @@ from outlast._internal.places.as_written.differences.etcd_members import start_a
 from outlast._internal.places.as_written.differences.gap_evidence import ALL_PATHS, gaps_on, note_of
 from outlast._internal.places.as_written.differences.gaps import note_gaps
 from outlast._internal.places.as_written.differences.lone_gaps import lab_gaps
-from outlast._internal.places.as_written.differences.remote_repositories import replace_remote_repositories
+from outlast._internal.places.as_written.differences.remote_repositories import note_remote_repositories
 from outlast._internal.places.as_written.differences.side_services import leave_out_side_services
 from outlast._internal.places.as_written.differences.unit_differences import note_units
 from outlast._internal.places.as_written.production import observed
@@ -124,7 +124,6 @@ def read_stack(
     leave_out_side_services(stack)
     mark_unread_files(stack)
     observed.withhold_programs(stack)
-    replace_remote_repositories(stack)
     note_gaps(stack)
     stack.gaps += lab_gaps(stack)
     supply_packaged_units(stack.hosts)
@@ -144,6 +143,7 @@ def read_stack(
     require_auth_function(stack)
     note_units(stack)
     start_as_new(stack)
+    note_remote_repositories(stack)
     note_shared_directories(stack)
     note_directories(stack)
     hold_back(stack)

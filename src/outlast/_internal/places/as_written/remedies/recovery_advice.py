@@ -9,7 +9,7 @@ from typing import Final
 
 from outlast._internal.deployment.hosts import SHARED, Stack
 from outlast._internal.lab.interfaces.assessment import ObservedSymptom, Remedy
-from outlast._internal.places.as_written.production.archive import shared_directories
+from outlast._internal.places.as_written.production.archive import archive_directories
 from outlast._internal.places.as_written.production.replica_methods import pgbackrest_methods
 from outlast._internal.places.as_written.production.settings import recovery_setting
 from outlast._internal.places.as_written.remedies.service_advice import ServiceAdvice
@@ -50,7 +50,7 @@ def _archive_advice(stack: Stack) -> str:
     text = (
         "Every host must be able to fetch each file that any node has archived, including the .history files."
     )
-    if shared_directories(stack):
+    if archive_directories(stack):
         return (
             f"{text} Check that restore_command reverses archive_command, and that nothing deletes WAL early."
         )

@@ -5,21 +5,24 @@ The waits and sizes that would take hours are scaled down on the primary. Whatev
 
 from __future__ import annotations
 
+import contextlib
 import re
 from dataclasses import dataclass
 from shlex import quote
 from typing import Final
 
-from outlast._internal.base.errors import ClusterError, UnavailableError
+from outlast._internal.base.errors import ClusterError, StalledError, UnavailableError
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.base.wording import joined
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.services import SERVERS
+from outlast._internal.lab.interfaces.recovery import InconclusiveError
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.places.as_written.production.backup_jobs import other_tool
 from outlast._internal.places.as_written.running.base_copy import base_copy_of
 from outlast._internal.places.as_written.running.cluster import StackCluster
+from outlast._internal.places.as_written.running.pgbackrest_check import PgBackRestCheck
 from outlast._internal.places.as_written.running.scripts import quoted, try_script
 from outlast._internal.places.as_written.running.wal_passage import WalPassage
 from outlast._internal.postgres.archive_commands import stores_nothing
@@ -55,6 +58,7 @@ class StandbyAbsence:
     """
 
     cluster: StackCluster
+    stack: Stack
     node: str
     primary: str
     settings: dict[str, str]
@@ -77,7 +81,7 @@ class StandbyAbsence:
             if other.name != primary and await rows(cluster, other.name, _SERVES, (address,)):
                 relay = other.name
         base_copy = await base_copy_of(cluster, node)
-        return cls(cluster, node, primary, settings, slot, lifetime, restore_command, relay, base_copy)
+        return cls(cluster, stack, node, primary, settings, slot, lifetime, restore_command, relay, base_copy)
 
     @property
     def _slot_limit(self) -> str:
@@ -109,8 +113,8 @@ class StandbyAbsence:
         if self.relay:
             raise UnavailableError(f"{self.node} replicates through {self.relay}, and not from the primary")
         (self.missed_file,) = await one_row(self.cluster, self.primary, _CURRENT_FILE)
-        passage = WalPassage(self.cluster, self.primary)
-        await passage.write_files()
+        passage = WalPassage(self.cluster, self.stack, self.primary)
+        await self._write_wal(passage)
         position = await passage.release_slots(keeping=self.slot)
         scaled = {self._keep_setting: "0"}
         if self._slot_limit:
@@ -122,7 +126,22 @@ class StandbyAbsence:
         finally:
             await self._set({name: self.settings[name] for name in scaled})
         self._choose_way_back()
+        if self.way_back == FROM_ARCHIVE:
+            # A refusal that is the user's own mistake will fail the standby's return.
+            with contextlib.suppress(ClusterError):
+                await PgBackRestCheck(self.cluster, self.stack).run()
         return position
+
+    async def _write_wal(self, passage: WalPassage) -> None:
+        """A primary whose archiver fails recycles no WAL, so no absence can be tested, whoever is at fault."""
+        try:
+            await passage.write_files()
+        except StalledError:
+            raise
+        except (ClusterError, InconclusiveError) as error:
+            if tool := other_tool(self.settings["archive_command"]):
+                raise UnavailableError(f"Outlast cannot test an archive of {tool}") from error
+            raise InconclusiveError(error.message) from error
 
     async def _set(self, settings: dict[str, str]) -> None:
         for name, value in settings.items():

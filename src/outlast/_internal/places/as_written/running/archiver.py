@@ -30,7 +30,7 @@ Three failures count as failing, because the archiver tries three times before i
 """
 _FAILED: Final = re.compile(r"archive command (failed|was terminated).*")
 _OF_POSTGRESQL: Final = re.compile(r"\b(LOG|WARNING|ERROR|FATAL|DETAIL|HINT|STATEMENT|CONTEXT):  | INFO: ")
-_LINES_BEFORE: Final = 12
+_LINES_BEFORE: Final = 24
 _LAST_TIMELINE: Final = "SELECT left(last_archived_wal, 8) FROM pg_stat_archiver"
 
 
@@ -53,17 +53,23 @@ def failure_of(node: str, logs: Mapping[str, Path], secrets: Iterable[str]) -> L
         logs: The node's log files, by log name.
         secrets: The passwords to redact from the error.
     """
+    printed, ending = last_attempt(logs)
+    errors = [line for line in printed if re.search(r"(?i)error|cannot|not found|denied|no such", line)]
+    reason = " ".join(" ".join(errors[:2] or [ending]).split()) or "its log does not say why"
+    reason = "".join(excerpt(redacted_log(reason, secrets), ()))
+    return LabDifference(file=node, yours=FAILING_ARCHIVER, lab=reason, decisive=False)
+
+
+def last_attempt(logs: Mapping[str, Path]) -> tuple[list[str], str]:
+    """Return the lines that archive_command printed when it last failed, and the server's line about that, or ""."""
     # Read Patroni's log too: without a logging collector, the archive command's output goes there.
     paths = [path for name, path in logs.items() if name in ("postgresql", "patroni")]
     lines = sorted(
         (line for path in paths for line in end_of(path).decode(errors="replace").splitlines()),
         key=lambda line: line[:23],
     )
-    reason = "its log does not say why"
-    if failures := [number for number, line in enumerate(lines) if _FAILED.search(line)]:
-        before = lines[max(0, failures[-1] - _LINES_BEFORE, *failures[-2:-1]) : failures[-1]]
-        printed = [line for line in before if not _OF_POSTGRESQL.search(line)]
-        errors = [line for line in printed if re.search(r"(?i)error|cannot|not found|denied|no such", line)]
-        reason = " ".join(" ".join(line[24:] for line in errors[:2] or [lines[failures[-1]]]).split())
-    reason = "".join(excerpt(redacted_log(reason, secrets), ()))
-    return LabDifference(file=node, yours=FAILING_ARCHIVER, lab=reason, decisive=False)
+    failures = [number for number, line in enumerate(lines) if _FAILED.search(line)]
+    if not failures:
+        return [], ""
+    before = lines[max(0, failures[-1] - _LINES_BEFORE, *failures[-2:-1]) : failures[-1]]
+    return [line[24:] for line in before if not _OF_POSTGRESQL.search(line)], lines[failures[-1]][24:]

@@ -12,7 +12,9 @@ from outlast._internal.lab.hosts.base import Completed
 from outlast._internal.lab.interfaces.recovery import UsedMethod
 from outlast._internal.places.as_written.production.backup_jobs import BackupJob
 from outlast._internal.places.as_written.production.backups import BackupPlan
+from outlast._internal.places.as_written.production.pgbackrest import server_service
 from outlast._internal.places.as_written.running.cluster import StackCluster
+from outlast._internal.places.as_written.running.restored_server import ServerEnvironment
 from outlast._internal.places.as_written.running.scripts import quoted, try_script, try_service
 from outlast._internal.results.history.scripts import NOT_FOUND
 
@@ -118,6 +120,11 @@ class BackupTool(ABC):
     def _ending(self, done: Completed) -> str:
         output = quoted(self._lab, done.stdout + done.stderr).rstrip(".")
         return f"It exited with status {done.code}, and printed{f': {output}' if output else ' nothing'}"
+
+    async def environment(self, node: str) -> ServerEnvironment:
+        """Return the environment in which a server that is restored in a node's place reads the archive."""
+        service = server_service(self._hosts[node])
+        return ServerEnvironment(service.unit.name if service else "")
 
     def _storage_risk(self) -> str:
         """Return a sentence if the last backup would be lost with a node, or ""."""

@@ -18,6 +18,7 @@ from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from outlast._internal.base.errors import ClusterError, UnavailableError
 from outlast._internal.deployment.commands import code_of
 from outlast._internal.deployment.hosts import SHARED
+from outlast._internal.lab.interfaces.recovery import InconclusiveError
 from outlast._internal.places.as_written.production.backup_jobs import BASEBACKUP
 from outlast._internal.places.as_written.production.settings import recovery_setting
 from outlast._internal.places.as_written.running.backup_tools import BACKUP_S, BackupTool
@@ -115,7 +116,7 @@ class BaseBackupTool(BackupTool):
         try:
             await run_script(self._lab, host, "\n".join(lines), BACKUP_S)
         except ClusterError as error:
-            raise UnavailableError(f"Outlast cannot take a base backup: {error.message}") from error
+            raise InconclusiveError(f"Outlast cannot take a base backup: {error.message}") from error
 
     async def unpack(self, host: str, like: str, instant: str) -> tuple[str, dict[str, str]]:
         record = self._lab.folder / _LAST_BACKUP

@@ -36,7 +36,9 @@ from outlast._internal.lab.interfaces.patience import probing
 from outlast._internal.lab.interfaces.wait import wait_for, wait_until_ready
 from outlast._internal.places.as_written.guest.journal import FAILED, PRIVILEGES
 from outlast._internal.places.as_written.guest.script_watch import TRACE_LOG
+from outlast._internal.places.as_written.production.archive import archive_directories
 from outlast._internal.places.as_written.production.named_features import NamedFeatures
+from outlast._internal.places.as_written.reading.reader import stack_of
 from outlast._internal.places.as_written.running import archiver, faults, rejoin, returning_services
 from outlast._internal.places.as_written.running.control import HostControl
 from outlast._internal.places.as_written.running.entries import probed_entries
@@ -370,6 +372,8 @@ class StackCluster(HostControl, FeaturedServers):
         return self.named_features.archives
 
     async def _archive_trouble(self, primary: PrimarySession) -> str:
+        if not archive_directories(stack_of(self.spec)):
+            return ""
         return await archiver.shared_archive_trouble(self.lab.hosts[primary.name], primary)
 
     async def managed_slots(self) -> Collection[str]:

@@ -2,17 +2,27 @@
 
 from __future__ import annotations
 
+import asyncio
+from dataclasses import replace
+
 from outlast._internal.base.errors import ClusterError
+from outlast._internal.base.lab_differences import FAILING_ARCHIVER, name_of
 from outlast._internal.lab.hosts.base import Completed
 from outlast._internal.lab.interfaces.base import Role
 from outlast._internal.lab.interfaces.features import LoginComparison
 from outlast._internal.lab.interfaces.kept_probes import keeping_probes
 from outlast._internal.lab.interfaces.wait import accepted, wait_for
+from outlast._internal.places.as_written.guest.journal import FOLLOW_S
+from outlast._internal.places.as_written.production.backups import BackupPlan
+from outlast._internal.places.as_written.reading.reader import stack_of
+from outlast._internal.places.as_written.running import archiver
+from outlast._internal.places.as_written.running.archive_failure import archive_failure
 from outlast._internal.places.as_written.running.cluster import StackCluster, summary_of
 from outlast._internal.places.as_written.running.logins.comparison import LabLogins
 from outlast._internal.places.as_written.running.logins.live_files import superuser_password
 from outlast._internal.places.as_written.running.recovery import LabRecovery
 from outlast._internal.places.as_written.running.scripts import COPY_S
+from outlast._internal.results.history.features import FeatureState
 
 
 class OperatedStack(StackCluster):
@@ -20,6 +30,23 @@ class OperatedStack(StackCluster):
 
     def recovery(self) -> LabRecovery:
         return LabRecovery(self)
+
+    async def _blame_archive(self, broken: FeatureState, primary: str) -> FeatureState:
+        """Keep an archive that never worked from passing unnoticed. Where a backup is restored, that step does so."""
+        stack = stack_of(self.spec)
+        if BackupPlan.of(stack).tool:
+            return broken
+        await asyncio.sleep(2 * FOLLOW_S)  # wait until the last log lines have been forwarded
+        _, ending = archiver.last_attempt(self.log_files(primary))
+        if not ending:
+            return broken
+        error, name = archive_failure(self, stack, primary, has_worked=False), name_of(FAILING_ARCHIVER)
+        if isinstance(error, ClusterError):
+            return replace(broken, detail=error.message, is_required=True)
+        if self.spec.accept_differences or name in self.spec.accepted_differences:
+            return broken
+        detail = f"{error.message}. If it works on your hosts, add --accept {name}"
+        return replace(broken, detail=detail, is_inconclusive=True)
 
     async def reseed(self, node: str) -> None:
         """Rebuild a standby, and wait until it streams. Raises ClusterError or UnavailableError."""

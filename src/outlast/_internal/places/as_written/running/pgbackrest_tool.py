@@ -2,34 +2,73 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import re
+from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
-from shlex import join
 
 from outlast._internal.base.errors import ClusterError
-from outlast._internal.lab.hosts.base import Completed
-from outlast._internal.places.as_written.production.archive import pgbackrest_command, repository_host
+from outlast._internal.deployment.hosts import Stack
+from outlast._internal.lab.interfaces.recovery import UsedMethod
 from outlast._internal.places.as_written.production.backup_jobs import PGBACKREST
+from outlast._internal.places.as_written.production.backups import BackupPlan
 from outlast._internal.places.as_written.running.backup_tools import BACKUP_S, TOOL_ERROR, BackupTool
-from outlast._internal.places.as_written.running.scripts import quoted, run_script, try_script
+from outlast._internal.places.as_written.running.cluster import StackCluster
+from outlast._internal.places.as_written.running.pgbackrest_check import ArchiveCall, PgBackRestCheck
+from outlast._internal.places.as_written.running.restored_server import ServerEnvironment
+from outlast._internal.places.as_written.running.scripts import quoted, try_script
 
 
 class PgBackRestTool(BackupTool):
-    name = PGBACKREST
-    _labels: frozenset[str] = frozenset()
+    """Outlast's own commands run as a node's archive_command does. The user's job gets none of that environment."""
 
-    def _command(self, node: str, *, has_path: bool = True) -> list[str]:
-        words = pgbackrest_command(self._stack, self._hosts[node])
-        if not words:
-            raise ClusterError(f"{node} does not archive its WAL with pgBackRest, unlike the first node")
-        return [word for word in words if has_path or not word.startswith("--pg")]
+    name = PGBACKREST
+
+    def __init__(self, cluster: StackCluster, stack: Stack, plan: BackupPlan) -> None:
+        super().__init__(cluster, stack, plan)
+        self._check = PgBackRestCheck(cluster, stack)
+        self._calls: dict[str, ArchiveCall] = {}
+        self._labels = frozenset[str]()
+
+    async def _call_on(self, node: str) -> ArchiveCall:
+        if node not in self._calls:
+            self._calls[node] = await self._check.archive_call(node)
+        return self._calls[node]
+
+    async def environment(self, node: str) -> ServerEnvironment:
+        return (await self._call_on(node)).environment
+
+    async def back_up(self, primary: str, kind: str) -> UsedMethod:
+        with self._blaming(primary, "backup"):
+            return await super().back_up(primary, kind)
+
+    @contextlib.contextmanager
+    def _blaming(self, node: str, command: str) -> Iterator[None]:
+        """Add the file and line to an error that quotes pgBackRest, and make it inconclusive if the lab may be why."""
+        try:
+            yield
+        except ClusterError as failure:
+            error = TOOL_ERROR.search(failure.message)
+            if not error:
+                raise
+            what = failure.message[: error.start()].rstrip(": ")
+            raise self._check.blame(node, what, error[0], command) from failure
+
+    async def _run(self, host: str, call: ArchiveCall, arguments: Sequence[str], task: str) -> str:
+        script = call.script(arguments, has_data_path=arguments[-1] != "info")
+        done = await try_script(self._lab, host, script, BACKUP_S, unit=call.environment.unit)
+        if done.code:
+            output = done.stdout + done.stderr
+            error = TOOL_ERROR.search(output)
+            raise ClusterError(
+                f"pgBackRest cannot {task}: {quoted(self._lab, error[0] if error else output)}"
+            )
+        return done.stdout
 
     async def _list(self, node: str) -> frozenset[str]:
-        command = join(
-            [*self._command(node, has_path=False), "--log-level-console=off", "--output=json", "info"]
-        )
-        stanzas = json.loads(await run_script(self._lab, node, command))
+        arguments = ["--log-level-console=off", "--output=json", "info"]
+        stanzas = json.loads(await self._run(node, await self._call_on(node), arguments, "list its backups"))
         return frozenset(backup["label"] for stanza in stanzas for backup in stanza.get("backup", ()))
 
     async def _begin(self, primary: str) -> None:
@@ -39,29 +78,21 @@ class PgBackRestTool(BackupTool):
         return bool(await self._list(primary) - self._labels)
 
     async def _take_own(self, primary: str, kind: str) -> None:
-        command = self._command(primary)
-        host = repository_host(self._stack, self._hosts[primary])
-        if host:  # its files say how it reaches the nodes
-            command = [word for word in command if not word.startswith("--") or word.startswith("--stanza")]
-        script = join([*command, f"--type={kind}", "--start-fast", "backup"])
-        self._check(await try_script(self._lab, host or primary, script, BACKUP_S), "take a backup")
+        call = await self._call_on(primary)
+        host = call.repository_host or primary
+        if host != primary:  # its own files say how it reaches the nodes
+            call = ArchiveCall((call.words[0], f"--stanza={call.stanza}"), ServerEnvironment())
+        await self._run(host, call, [f"--type={kind}", "--start-fast", "backup"], "take a backup")
 
     async def unpack(self, host: str, like: str, instant: str) -> tuple[str, dict[str, str]]:
-        command = [*self._command(like), "--log-level-console=info"]
+        arguments = ["--log-level-console=info"]
         if instant:
             target = f"{datetime.fromisoformat(instant).astimezone(UTC):%Y-%m-%d %H:%M:%S.%f}+00"
-            command += ["--type=time", f"--target={target}", "--target-action=promote"]
+            arguments += ["--type=time", f"--target={target}", "--target-action=promote"]
         else:
-            command.append("--type=default")
-        done = await try_script(self._lab, host, join([*command, "restore"]), BACKUP_S)
-        self._check(done, "restore on an empty host")
-        label = re.search(r"restore backup set ([\w-]+)", done.stdout)
+            arguments.append("--type=default")
+        call = await self._call_on(like)
+        with self._blaming(like, "restore"):
+            output = await self._run(host, call, [*arguments, "restore"], "restore on an empty host")
+        label = re.search(r"restore backup set ([\w-]+)", output)
         return label[1] if label else "", {}
-
-    def _check(self, done: Completed, task: str) -> None:
-        if done.code:
-            output = done.stdout + done.stderr
-            error = TOOL_ERROR.search(output)
-            raise ClusterError(
-                f"pgBackRest cannot {task}: {quoted(self._lab, error[0] if error else output)}"
-            )

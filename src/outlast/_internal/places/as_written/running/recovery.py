@@ -21,13 +21,13 @@ from outlast._internal.places.as_written.running.absence import StandbyAbsence
 from outlast._internal.places.as_written.running.backup_tools import BackupTool
 from outlast._internal.places.as_written.running.basebackup_tool import BaseBackupTool
 from outlast._internal.places.as_written.running.cluster import StackCluster
+from outlast._internal.places.as_written.running.pgbackrest_check import PgBackRestCheck
 from outlast._internal.places.as_written.running.pgbackrest_tool import PgBackRestTool
 from outlast._internal.places.as_written.running.rebuilds import NodeRebuild, erase_script
 from outlast._internal.places.as_written.running.restored_server import read_restored_server
 from outlast._internal.places.as_written.running.scripts import COPY_S, run_script
 from outlast._internal.places.as_written.running.wal_passage import WalPassage
 from outlast._internal.places.as_written.sandbox.empty_host import empty_host
-from outlast._internal.postgres.backups.backups import archive_all
 from outlast._internal.postgres.faults.sql_fault import one_row, rows
 from outlast._internal.postgres.workloads.sql import SendsSql
 from outlast._internal.results.history.history import RestoredRead
@@ -42,6 +42,7 @@ class LabRecovery:
     def __init__(self, cluster: StackCluster) -> None:
         self._cluster, self._stack = cluster, stack_of(cluster.spec)
         self._plan = BackupPlan.of(self._stack)
+        self._pgbackrest = PgBackRestCheck(cluster, self._stack)
         self._rebuilds: dict[str, NodeRebuild] = {}
         self.backup_obstacle = self._plan.obstacle
 
@@ -57,11 +58,15 @@ class LabRecovery:
         await self._rebuilds[node].run(primary)
 
     async def rebuilt_by(self, node: str) -> UsedMethod:
-        return await self._rebuilds[node].method()
+        method = await self._rebuilds[node].method()
+        if doubt := self._pgbackrest.doubt_about(node, method.trouble):
+            return replace(method, trouble=f"{method.trouble}; {doubt}", is_inconclusive=True)
+        return method
 
     async def back_up(self, primary: str, kind: str = "full") -> UsedMethod:
         tool = self._tool()
-        await WalPassage(self._cluster, primary).archive()
+        await self._pgbackrest.run()
+        await WalPassage(self._cluster, self._stack, primary).archive()
         await self._checkpoint(primary)
         return await tool.back_up(primary, kind)
 
@@ -81,7 +86,7 @@ class LabRecovery:
         await rows(self._cluster, node, "CHECKPOINT", timeout_s=scaled(COPY_S))
 
     async def let_time_pass(self, primary: str) -> None:
-        passage = WalPassage(self._cluster, primary)
+        passage = WalPassage(self._cluster, self._stack, primary)
         for _ in range(_CLEAN_UPS):
             await passage.archive()
             await self._checkpoint(primary)
@@ -106,18 +111,26 @@ class LabRecovery:
             queries = {
                 cluster.toured_workload: cast("SendsSql", WORKLOADS[cluster.toured_workload]).values_sql
             }
-        like = await cluster.primary() or cluster.spec.primary().name
+        primary = await cluster.primary()
+        like = primary or cluster.spec.primary().name
         data = cluster.facts["hosts"][like]["data"]
         async with empty_host(cluster.lab, like) as host:
             try:
-                await archive_all(cluster, lambda _step: None)
+                if primary:
+                    await WalPassage(cluster, self._stack, primary).archive(has_worked=True)
                 await run_script(
                     cluster.lab, host, f'mkdir -p {quote(data)}\n{erase_script(data)}chmod 700 "$data"'
                 )
                 tool = self._tool()
                 backup, settings = await tool.unpack(host, like, target.instant if target else "")
                 read = await read_restored_server(
-                    cluster, host, data, settings, queries, replace(read, backup=backup)
+                    cluster,
+                    host,
+                    data,
+                    settings,
+                    queries,
+                    replace(read, backup=backup),
+                    await tool.environment(like),
                 )
             except ClusterError as error:
                 return replace(read, trouble=error.message)

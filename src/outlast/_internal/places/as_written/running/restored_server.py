@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from shlex import join, quote
 from typing import Final
 
@@ -48,6 +48,19 @@ _OF_THE_SERVER: Final = re.compile(r"\b(LOG|FATAL|PANIC|DETAIL|HINT|CONTEXT):  |
 _LAST_RESTORED: Final = re.compile(r'restored log file "([0-9A-F]{24})"')
 
 
+@dataclass(frozen=True, slots=True)
+class ServerEnvironment:
+    """The variables with which a node's commands reach its archive.
+
+    Attributes:
+        unit: The service whose environment they inherit, or "".
+        exports: Shell code that sets those which the commands add themselves. It may hold secrets.
+    """
+
+    unit: str = ""
+    exports: str = ""
+
+
 async def read_restored_server(
     cluster: StackCluster,
     host: str,
@@ -55,16 +68,20 @@ async def read_restored_server(
     settings: Mapping[str, str],
     queries: Mapping[str, str],
     read: RestoredRead,
+    environment: ServerEnvironment,
 ) -> RestoredRead:
     """Start the server, and return `read` with its position and its values. Raises ClusterError."""
     text = "".join(f"{name} = {quote_setting(value)}\n" for name, value in settings.items())
     options = [f"--{name}={value}" for name, value in _ALONE.items()]
     lines = [
+        environment.exports,
         f"printf %s {quote(text)} > {_CONFIGURATION}",
         f"echo 'local all all trust' > {_RULES}",
         f"exec {join(['postgres', '-D', data, *options])}",
     ]
-    server = asyncio.create_task(try_script(cluster.lab, host, "\n".join(lines), 2 * _RECOVERY_S))
+    server = asyncio.create_task(
+        try_script(cluster.lab, host, "\n".join(lines), 2 * _RECOVERY_S, unit=environment.unit)
+    )
 
     async def recovering() -> str:
         nonlocal read

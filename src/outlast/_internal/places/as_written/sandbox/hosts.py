@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from outlast._internal.base.errors import ConfigError, HostError
+from outlast._internal.base.private_files import write_private
 from outlast._internal.deployment.hosts import Stack, StackHost
 from outlast._internal.deployment.red_hat import red_hat_hosts
 from outlast._internal.deployment.stack.facts import host_facts, statements
@@ -26,7 +27,11 @@ from outlast._internal.places.as_written.guest import client as guest_client
 from outlast._internal.places.as_written.guest import firmware, store
 from outlast._internal.places.as_written.guest.seal import SealPlan
 from outlast._internal.places.as_written.guest.unit_mounts import LAB_PATHS, LabPaths
-from outlast._internal.places.as_written.production.archive import shared_directories
+from outlast._internal.places.as_written.production.archive import (
+    archive_directories,
+    is_inside,
+    shared_directories,
+)
 from outlast._internal.places.as_written.production.backups import BackupPlan
 from outlast._internal.places.as_written.production.directories import supplied_directories
 from outlast._internal.places.as_written.production.entry import virtual_addresses
@@ -160,9 +165,23 @@ async def _make_shared(lab: Lab, stack: Stack) -> dict[str, Path]:
     sources = {
         path: lab.folder / f"{SHARED_DISK}{number}" for number, path in enumerate(shared_directories(stack))
     }
-    for source in sources.values():
+    for directory, source in sources.items():
         await _make_disk(lab, source)
+        _fill_shared(Path(f"/proc/{init_pid(lab.folder)}/root{source.resolve()}"), directory, stack)
     return sources
+
+
+def _fill_shared(disk: Path, directory: str, stack: Stack) -> None:
+    """Put on a shared disk the archives and the user's files that are in its directory. The first host's copy wins."""
+    for path in archive_directories(stack):
+        if is_inside(path, [directory]):
+            (disk / os.path.relpath(path, directory)).mkdir(parents=True, exist_ok=True)
+    for host in reversed(stack.hosts):
+        for path, file in host.files.items():
+            if path.startswith(f"{directory}/"):
+                place = disk / os.path.relpath(path, directory)
+                place.parent.mkdir(parents=True, exist_ok=True)
+                write_private(place, file.content, mode=0o755 if file.is_executable else 0o600)
 
 
 async def share(lab: Lab, host: Host, sources: Iterable[Path]) -> dict[str, str]:
@@ -224,6 +243,8 @@ async def _make_host(
     links |= programs.locale_links(stack)
     if host.name in red_hat_hosts(stack.hosts):
         links["/usr/bin/sh"] = Path("bash")
+    programs.supply_pgbackrest(own, stack)
+    own.files = {path: file for path, file in own.files.items() if not is_inside(path, shared)}
     for path, source in shared.items():
         links[shares.ACCESS] = Path(shares.MOUNTED)
         links[path] = Path(shares.ACCESS, source.name)
@@ -246,7 +267,7 @@ async def _make_host(
         own.supply("/etc/ld.so.preload", f"{clocks.library()}\n")
         links["/etc/outlast/clock"] = made.folder / clocks.FILE
         plan["visible"] += [str(clocks.library()), str(made.folder / clocks.FILE)]
-    await made.put(host_secrets.FILE, json.dumps(host_secrets.secrets_of(own)).encode())
+    await made.put(host_secrets.FILE, json.dumps(host_secrets.secrets_of(host)).encode())
     scripts = script_marks.mark_scripts(own)
     await made.put(script_marks.SOURCES, json.dumps([script.to_document() for script in scripts]).encode())
     roots.write_root(root_of(lab, host.name), own, links)

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from dataclasses import replace
-from functools import cache
 from pathlib import Path
 
 from pydantic import JsonValue
@@ -18,11 +17,11 @@ from outlast._internal.base.errors import UnavailableError
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.deployment.hosts import Stack, StackHost
 from outlast._internal.deployment.model.pgpool import DEAF_RELEASES, PgpoolInstance
-from outlast._internal.deployment.releases import is_older, version_key, version_number
+from outlast._internal.deployment.releases import is_older, version_key
 from outlast._internal.deployment.services import SERVERS, HostService, running
 from outlast._internal.deployment.stack.facts import sync_of, uses_raft, version_of
 from outlast._internal.lab.interfaces.builds import own_program
-from outlast._internal.lab.interfaces.programs import printed_by
+from outlast._internal.places.as_written.production.pgbackrest import uses_pgbackrest
 from outlast._internal.places.as_written.section import STACK
 from outlast._internal.places.as_written.software import programs
 from outlast._internal.places.as_written.software.newer_settings import (
@@ -38,19 +37,12 @@ from outlast._internal.places.as_written.software.patroni_builds import (
 )
 from outlast._internal.places.as_written.software.patroni_changes import changed_settings
 from outlast._internal.places.as_written.software.patroni_fetch import can_fetch_patroni, fetch_patroni
+from outlast._internal.places.as_written.software.pgbackrest import PGBACKREST, version_differences
 from outlast._internal.places.as_written.software.postgres_features import substitute_features
 from outlast._internal.places.as_written.software.stated import LABELS
 from outlast._internal.postgres.builds.fetch_consent import may_fetch
 from outlast._internal.postgres.builds.install import PostgresInstall
 from outlast._internal.results.report.postgresql_version import RAN
-
-
-@cache
-def _version_of(program: Path) -> str:
-    flag = "-v" if program.name == "haproxy" else "--version"
-    if program.name == "repmgrd":  # repmgrd refuses to run as root, even for --version
-        program = program.with_name("repmgr")
-    return version_number(printed_by("env", f"LD_LIBRARY_PATH={programs.library_path()}", str(program), flag))
 
 
 async def provide_patroni(spec: ClusterSpec, stack: Stack, progress: Callable[[str], None]) -> None:
@@ -135,6 +127,8 @@ class LabPrograms:
         for service in running(self.stack, *LABELS):
             if version := self._version(service):
                 found.setdefault(LABELS[service.program], set()).add(version)
+        if release := self._pgbackrest_version():
+            found[LABELS[PGBACKREST]] = {release}
         return {
             label: ", ".join(sorted(found[label], key=version_key))
             for label in LABELS.values()
@@ -147,7 +141,18 @@ class LabPrograms:
         found += leave_out_foreign_parameters(self.stack, self.postgres.major)
         for service in running(self.stack, *LABELS):
             found += self._mismatches(service)
+        found += self._pgbackrest_differences()
         return list(dict.fromkeys(found))
+
+    def _pgbackrest_version(self) -> str:
+        return programs.pgbackrest_version() if uses_pgbackrest(self.stack) else ""
+
+    def _pgbackrest_differences(self) -> Iterator[LabDifference]:
+        release = self._pgbackrest_version()
+        yield from version_differences(self.stack, release, self.postgres.major)
+        for host in self.stack.hosts:
+            if release and (stated := host.versions.get(PGBACKREST, release)) != release:
+                yield self._mismatch(PGBACKREST, stated, release)
 
     def _patroni(self, host: StackHost) -> PatroniBuild:
         if own := own_program(self.spec, "patroni"):
@@ -161,12 +166,12 @@ class LabPrograms:
         series, and then any.
         """
         if own := own_program(self.spec, "etcd"):
-            if not _version_of(own):
+            if not programs.version_of_program(own):
                 raise UnavailableError(f"bin.etcd: {own} --version did not print a version")
             return own
         builds, stated = programs.locate_all("etcd"), version_key(host.versions.get("etcd", ""))
         if stated:
-            found = {build: version_key(_version_of(build)) for build in builds}
+            found = {build: version_key(programs.version_of_program(build)) for build in builds}
             builds.sort(key=lambda build: (found[build] != stated, found[build][:2] != stated[:2]))
         return next(iter(builds), None)
 
@@ -186,7 +191,7 @@ class LabPrograms:
             return self._patroni(service.host).version
         if service.program == "postgres":
             return self.postgres.version
-        return _version_of(program) if (program := self._program(service)) else ""
+        return programs.version_of_program(program) if (program := self._program(service)) else ""
 
     def _mismatches(self, service: HostService) -> Iterator[LabDifference]:
         host, name, version = service.host, service.program, self._version(service)

@@ -20,13 +20,18 @@ from outlast._internal.base.errors import UnavailableError
 from outlast._internal.deployment.formats.settings import FileSetting
 from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
 from outlast._internal.deployment.model.keepalived import keepalived_of
+from outlast._internal.deployment.releases import version_number
 from outlast._internal.deployment.services import running, services_of
 from outlast._internal.deployment.stack.facts import statements
 from outlast._internal.lab.hosts.state import cache_folder
+from outlast._internal.lab.interfaces.programs import printed_by
 from outlast._internal.places.as_written.guest import client, commands
+from outlast._internal.places.as_written.guest import pgbackrest as launcher
 from outlast._internal.places.as_written.production.entry import uses_tls
+from outlast._internal.places.as_written.production.pgbackrest import uses_pgbackrest
 from outlast._internal.places.as_written.production.settings import server_settings
 from outlast._internal.places.as_written.software.patroni_builds import PatroniBuild
+from outlast._internal.places.as_written.software.pgbackrest import PGBACKREST, supports
 from outlast._internal.places.as_written.software.postgres_features import lacking_features
 from outlast._internal.postgres.builds.install import CONTRIB, PostgresInstall, chosen_major, find, installed
 
@@ -126,6 +131,21 @@ def _bin_directories(postgres: PostgresInstall) -> list[Path]:
     return [postgres.bin_dir, *(layer / relative for layer in layers())]
 
 
+@cache
+def version_of_program(program: Path) -> str:
+    """Return the version that a program of this machine prints, or ""."""
+    flag = {"haproxy": "-v", PGBACKREST: "version"}.get(program.name, "--version")
+    if program.name == "repmgrd":  # repmgrd refuses to run as root, even for --version
+        program = program.with_name("repmgr")
+    return version_number(printed_by("env", f"LD_LIBRARY_PATH={library_path()}", str(program), flag))
+
+
+def pgbackrest_version() -> str:
+    """Return the version of pgBackRest that a lab runs, or "" if this machine has none."""
+    program = locate(PGBACKREST)
+    return version_of_program(program) if program else ""
+
+
 def is_fetched(name: str) -> bool:
     """Return whether a program comes from ``outlast install``."""
     found = locate(name)
@@ -156,6 +176,8 @@ def postgres_for(
                 f"bin.postgres: {own} lacks {extension.program}; install {extension.name} for that build"
             )
     libraries = sorted(_preloaded(stack))
+    if version is None and not own:
+        version = _major_for_pgbackrest(stack, libraries)
     if version is None and libraries:
         version = next(
             (build.major for build in installed(own) if all(map(build.has_library, libraries))), None
@@ -176,6 +198,19 @@ def postgres_for(
     )
     _require_libraries(stack, postgres)
     return postgres
+
+
+def _major_for_pgbackrest(stack: Stack, libraries: Sequence[str]) -> int | None:
+    """Return the newest usable major version that the lab's pgBackRest knows, or None if there is no need or choice."""
+    release = pgbackrest_version() if uses_pgbackrest(stack) else ""
+    if not release or all(supports(release, build.major) for build in installed()):
+        return None
+    majors = []
+    for build in installed():
+        is_usable = all(map(build.has_library, libraries)) and (build.has_tls or not uses_tls(stack))
+        if is_usable and supports(release, build.major):
+            majors.append(build.major)
+    return max(majors, default=None)
 
 
 def _postgres_with(extension: ManagerExtension, stack: Stack, version: int | None) -> PostgresInstall:
@@ -274,6 +309,17 @@ def locale_links(stack: Stack) -> dict[str, Path]:
     """Return a symlink for each locale in any host's files. All hosts need them: a standby has its primary's."""
     names = re.findall(r"\b([a-z]{2}_[A-Z]{2})\.(?i:utf-?8)", "\n".join(map(statements, stack.hosts)))
     return {f"/usr/lib/locale/{name}.utf8": Path("C.utf8") for name in names}
+
+
+def supply_pgbackrest(host: StackHost, stack: Stack) -> None:
+    """Put ``guest.pgbackrest`` where this machine has pgBackRest, and the real program behind it."""
+    program = locate(PGBACKREST)
+    if not program or not uses_pgbackrest(stack):
+        return
+    host.supply(str(_on_host(program)), f"#!{sys.executable} -IS\n{Path(launcher.__file__).read_text()}")
+    host.files[launcher.PROGRAM] = HostFile(program.read_bytes(), is_executable=True)
+    addresses = [own.ip for other in stack.hosts for own in other.addresses]
+    host.supply(launcher.LAB_ADDRESSES, "".join(f"{address}\n" for address in addresses))
 
 
 def supply_programs(host: StackHost, builds: HostPrograms) -> dict[str, Path]:

@@ -20,6 +20,7 @@ LABELS: Final = {
     "haproxy": "HAProxy",
     "keepalived": "keepalived",
     "vip-manager": "vip-manager",
+    "pgbackrest": "pgBackRest",
 }
 
 

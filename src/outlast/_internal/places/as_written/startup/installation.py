@@ -35,9 +35,14 @@ from outlast._internal.lab.interfaces.wait import Unmet, stop_polling, wait_for
 from outlast._internal.places.as_written.guest.init import INSTALLED
 from outlast._internal.places.as_written.guest.journal import FOLLOW_S
 from outlast._internal.places.as_written.guest.timers import TIMERS
-from outlast._internal.places.as_written.production.archive import stanza_command
+from outlast._internal.places.as_written.production.pgbackrest import pgbackrest_command
 from outlast._internal.places.as_written.production.replica_methods import is_only_restored
 from outlast._internal.places.as_written.running.cluster import StackCluster
+from outlast._internal.places.as_written.running.pgbackrest_check import (
+    PgBackRestCheck,
+    is_archiver_seen_failing,
+)
+from outlast._internal.places.as_written.running.pgbackrest_errors import without_quoted_line
 from outlast._internal.places.as_written.running.recovery import LabRecovery
 from outlast._internal.places.as_written.sandbox import hosts
 from outlast._internal.places.as_written.sandbox.patroni_files import config_directory
@@ -302,12 +307,13 @@ class Installation:
 
     async def _create_stanza(self, host: StackHost) -> None:
         """Create pgBackRest's stanza. A failure is only reported, because the cluster can run without its archive."""
-        if argv := stanza_command(self._stack, host):
-            done = await hosts.run_on(self._lab.hosts[host.name], *argv, user="postgres", timeout_s=STEP_S)
-            if done.code:
-                self._progress(
-                    f"cannot create pgBackRest's stanza:{self._logs.quoted(done.stdout + done.stderr)}"
-                )
+        # If the user's archiver is failing, maybe for lack of a stanza, creating the stanza would hide that.
+        if not pgbackrest_command(self._stack, host) or is_archiver_seen_failing(self._stack):
+            return
+        done = await PgBackRestCheck(self._cluster, self._stack).create_stanza(host.name)
+        if done.code:
+            output = without_quoted_line(done.stdout + done.stderr)
+            self._progress(f"cannot create pgBackRest's stanza:{self._logs.quoted(output)}")
 
     async def _take_first_backup(self, host: StackHost) -> None:
         self._progress("taking the backup from which Patroni creates the standbys")
