@@ -18,6 +18,7 @@ from typing import Final, TypedDict
 from outlast._internal.deployment.formats.unit_sandbox import PathAccess, listed_paths, path_rules
 from outlast._internal.deployment.formats.units import Unit
 from outlast._internal.lab.hosts.agent import syscalls
+from outlast._internal.places.as_written.guest.pgbackrest import REMOTE_REPOSITORIES
 
 LAB_PATHS: Final = "/etc/outlast/lab-paths.json"
 _COVERS: Final = "/run/outlast/covers"
@@ -136,7 +137,8 @@ def _real_rules(stated: dict[str, PathAccess], shared: dict[str, str]) -> dict[s
     rules = {}
     for link, target in shared.items():
         above = [path for path in stated if PurePosixPath(link).is_relative_to(path)]
-        rules[target] = stated[max(above, key=len)] if above else PathAccess.WRITABLE
+        is_restricted = above and link != REMOTE_REPOSITORIES  # no directive makes a bucket read-only
+        rules[target] = stated[max(above, key=len)] if is_restricted else PathAccess.WRITABLE
     for path, access in stated.items():
         link = next((link for link in shared if PurePosixPath(path).is_relative_to(link)), "")
         rules[os.path.realpath(shared.get(link, "") + path.removeprefix(link))] = access

@@ -35,7 +35,7 @@ _MISUSE: Final = re.compile(
 )
 """Matches the errors of a command that is wrong on any host, such as one that reads %f instead of %p."""
 _OF_THE_LAB: Final = re.compile(
-    r"not found|No space left|Read-only file system|not permitted|Permission denied"
+    r"not found|No space left|/usr/.*Read-only file system|not permitted|Permission denied"
 )
 _BASIC_PROGRAMS: Final = re.compile(
     r"(ba|da)?sh|cat|cmp|cp|dd|echo|false|gzip|install|ln|mkdir|mv|printf|rm|sync|test|touch|true"

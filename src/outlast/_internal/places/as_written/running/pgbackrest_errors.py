@@ -26,7 +26,7 @@ _LATER_FEATURE: Final = re.compile(
 """Matches the refusals of what a later release may accept. Source: the history of pgBackRest's config.yaml."""
 _OF_THE_LAB: Final = re.compile(
     r"unexpected control version|not built with|unable to get address|[Cc]ould not resolve|unreachable|No route to"
-    r"|No space left|Read-only file system|command not found|timeout after|timed out"
+    r"|No space left|'/usr/[^']*'.*Read-only file system|command not found|timeout after|timed out"
 )
 _MISSING_FILE: Final = re.compile(
     r"unable to (open missing file|list file info for missing path) '(/etc/[^']*|\S*\.conf)'"
