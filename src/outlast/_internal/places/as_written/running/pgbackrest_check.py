@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import posixpath
 import re
 import secrets
 from collections.abc import Iterator, Mapping, Sequence
@@ -123,9 +124,9 @@ class PgBackRestCheck:
     def _unplanned_directories(self, host: StackHost, call: Call) -> Iterator[OutlastError]:
         """Yield an error for each directory in which pgBackRest archives, but which the lab's plan did not expect."""
         predicted = predicted_repositories(self._stack, host).values()
-        expected = {own["path"].rstrip("/") for own in predicted if is_directory(own)}
+        expected = {posixpath.normpath(own["path"]) for own in predicted if is_directory(own)}
         for repository in filter(is_directory, repositories(_options_of(call)).values()):
-            path = repository["path"]
+            path = posixpath.normpath(repository["path"])
             if path not in expected and not is_listed_everywhere(self._stack, path):
                 yield InconclusiveError(
                     f"pgBackRest on {host.name} archives in {path}, which Outlast did not foresee; if your hosts "
