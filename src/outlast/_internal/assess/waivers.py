@@ -4,13 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from enum import Enum, auto
-from typing import TYPE_CHECKING, Final
+from typing import Final, Protocol
 
+from outlast._internal.assess.experiment import Experiment
+from outlast._internal.assess.outcome import RunOutcome
 from outlast._internal.results.history.assessment import DOWNTIME_KINDS, FindingKind
-
-if TYPE_CHECKING:
-    from outlast._internal.assess.cases import FailureCase
-    from outlast._internal.assess.outcome import RunOutcome
 
 _OUTAGES: Final = (FindingKind.SLOW_RECOVERY, FindingKind.NO_FAILOVER)
 
@@ -27,7 +25,24 @@ class Waiver(Enum):
     """The simulation proposed its failure."""
 
 
-def waiver_of(case: FailureCase, kind: FindingKind, runs: Sequence[RunOutcome]) -> Waiver | None:
+class _Case(Protocol):
+    """What the decision reads of a ``FailureCase``."""
+
+    experiment: Experiment
+
+    @property
+    def suspicion(self) -> object | None: ...
+
+    @property
+    def is_accepted_by_name(self) -> bool: ...
+
+    @property
+    def is_downtime_accepted(self) -> bool: ...
+
+    def accepts(self, outcome: RunOutcome) -> bool: ...
+
+
+def waiver_of(case: _Case, kind: FindingKind, runs: Sequence[RunOutcome]) -> Waiver | None:
     """Return why a finding does not count, or None if it does. ``runs`` are the runs that showed it."""
     has_recovered = _has_recovered(case, runs)
     if kind in _OUTAGES and case.experiment.failure.unavoidable and has_recovered:
@@ -45,7 +60,7 @@ def waiver_of(case: FailureCase, kind: FindingKind, runs: Sequence[RunOutcome]) 
     return None
 
 
-def _has_recovered(case: FailureCase, runs: Sequence[RunOutcome]) -> bool:
+def _has_recovered(case: _Case, runs: Sequence[RunOutcome]) -> bool:
     """Return False if a run ended without a primary, although all faults were healed."""
     is_healed = all(entry.heal != "never" for entry in case.experiment.drill.timeline)
     return not is_healed or all(run.has_primary for run in runs)

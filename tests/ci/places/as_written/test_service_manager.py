@@ -8,6 +8,7 @@ import pytest
 from program import outlast
 from skips import needs
 from sound_files import write
+from waiting import delay
 
 from outlast._internal.lab.clusters import lookup
 from outlast._internal.lab.interfaces.wait import wait_for
@@ -39,7 +40,7 @@ ExecStart=/usr/pgsql-16/bin/postgres -D /var/lib/pgsql/16/data
 SERVICES = [
     (
         "User=postgres",
-        "touch /etc/a /srv/a /root/a; test -w /dev/watchdog; sudo true; ip link show eth0",
+        "touch /etc/a /srv/a ~root/a; test -w /dev/watchdog; sudo true; ip link show eth0",
         True,
     ),
     ("ProtectSystem=full", "touch /etc/a", False),
@@ -50,8 +51,8 @@ SERVICES = [
     ("ProtectSystem=strict\nReadWritePaths=/mnt", "touch /mnt/wal/a", True),
     ("ReadOnlyPaths=/mnt", "touch /mnt/wal/a", False),
     ("InaccessiblePaths=/srv/file", "grep text /srv/file", False),
-    ("ProtectHome=yes", "test -e /root/a", False),
-    ("ProtectHome=read-only", "test -e /root/a; test ! -w /root/a", True),
+    ("ProtectHome=yes", "test -e ~root/a", False),
+    ("ProtectHome=read-only", "test -e ~root/a; test ! -w ~root/a", True),
     ("PrivateTmp=yes\nExecStartPre=/usr/bin/touch /tmp/own", "test -e /tmp/own; test ! -e /tmp/tick", True),
     ("", "test -e /tmp/own", False),
     ("User=postgres\nPrivateDevices=yes", "test -w /dev/watchdog", False),
@@ -124,7 +125,7 @@ async def check_boot(cluster):
 async def check_timers(cluster):
     count = len(await starts_of(cluster, "tick")) + 1
     await starts_of(cluster, "tick", at_least=count)
-    await asyncio.sleep(PERIOD_S / 3)
+    await delay(PERIOD_S / 3)
     fault_s = time.time()
     await cluster.note_running_services(["db1"])
     starts = await starts_of(cluster, "tick", at_least=count + 2)
