@@ -78,6 +78,13 @@ async def test_a_fallback_that_the_labs_version_may_explain_is_no_failure():
     assert (step.failed, list(step.untested), step.untestable) == ({}, [REBUILT], set())
 
 
+async def test_a_rebuild_is_not_proved_on_a_backup_that_the_users_job_may_never_take():
+    cluster = RecoveringCluster(needs_backup=True, backup=replace(BACKUP, doubt="cron ignores your job"))
+    step = await rebuild_step(cluster)
+    assert step.untested == {REBUILT: "its method needs a backup, but cron ignores your job"}
+    assert not step.untestable
+
+
 async def test_a_restore_holds_its_backup_and_the_rows_that_came_back():
     backup, rows = (await restore_step(RecoveringCluster())).duties[RESTORES].evidence
     assert backup.startswith("restored full-1 and the WAL archive up to 12:00:02")

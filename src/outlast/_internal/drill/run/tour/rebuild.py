@@ -28,7 +28,7 @@ async def prove_rebuild(proofs: StepProofs) -> None:
     await settle(proofs)
     proofs.under_test = None
     primary = await proofs.primary()
-    has_backup = await _back_up_for(proofs, node, primary)
+    can_rebuild = await _back_up_for(proofs, node, primary)
     absence = await proofs.recovery.prepare_absence(node, primary)
     stop = await proofs.faults.start_planned()
     with _pausing_commits(proofs, stop):
@@ -44,7 +44,7 @@ async def prove_rebuild(proofs: StepProofs) -> None:
             await _prove_catch_up(proofs, absence, node, primary)
         else:
             proofs.record(_with_facts(untested(node, CATCHES_UP, absence.obstacle), absence))
-        if has_backup:
+        if can_rebuild:
             if absence.way_back:
                 stop = await proofs.faults.start_planned()
             await _prove_rebuilt(proofs, stop, node, primary)
@@ -66,7 +66,7 @@ async def _back_up_for(proofs: StepProofs, node: str, primary: str) -> bool:
         return True
     since_ns = now_ns()
     try:
-        await proofs.recovery.back_up(primary)
+        backup = await proofs.recovery.back_up(primary)
     except UnavailableError as error:
         reason = f"its method needs a backup, but {error.message}"
         proofs.record(HostDuty.inconclusive(node, REBUILT, reason))
@@ -74,7 +74,10 @@ async def _back_up_for(proofs: StepProofs, node: str, primary: str) -> bool:
         proofs.waits.rule_out_slow_copy(error.message, since_ns)
         proofs.fail(node, REBUILT, f"{node} needs a backup to be rebuilt from", cause=error.message)
     else:
-        return True
+        if not backup.doubt:
+            return True
+        # Outlast's own backup would stand in for one that the user's hosts may never have.
+        proofs.record(HostDuty.inconclusive(node, REBUILT, f"its method needs a backup, but {backup.doubt}"))
     return False
 
 
@@ -167,7 +170,7 @@ def _judge_method(proofs: StepProofs, method: UsedMethod, replay: ReplayProbe) -
     elif method.is_needless_fallback:
         proofs.fail(node, REBUILT, f"{node} silently fell back to {method.description}", cause=method.trouble)
     elif method.doubt:
-        proofs.record(replace(duty, reason=f"{node} streamed again, but {method.doubt}"))
+        proofs.record(HostDuty.inconclusive(node, REBUILT, f"{node} streamed again, but {method.doubt}"))
     else:
         reason = f"{node} lost its data directory, and streamed again after {method.description}"
         proved = duty.as_proved(reason, replay.evidence, *method.evidence, label=method.label)

@@ -41,7 +41,7 @@ class _TriedRestore:
         if finding.verdict is not Verdict.PASS:
             return duty
         if self.backup.doubt:
-            return replace(duty, reason=self.backup.doubt)
+            return HostDuty.inconclusive(WHOLE_CLUSTER, RESTORES, self.backup.doubt)
         risks = tuple(filter(None, [self.backup.risk, self.later_risk]))
         seen = [evidence.message for evidence in finding.evidence]
         proved = duty.as_proved(reason, *seen, finding.summary, label=self.backup.label)

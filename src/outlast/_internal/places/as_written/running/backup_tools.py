@@ -50,7 +50,7 @@ class BackupTool(ABC):
         if job:
             risk = " ".join(filter(None, [self._storage_risk(), self._idle_job_risk()]))
             return UsedMethod(f"your job at {job.place}", risk=risk, is_users_job=True)
-        method = UsedMethod(self.name, risk=_NO_JOB)
+        method = UsedMethod(self.name, label="but no job takes one", risk=_NO_JOB)
         if kind == "full" and self._plan.jobs:
             method = self._in_place_of(failures, primary)
         await self._begin(primary)
