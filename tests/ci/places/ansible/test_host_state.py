@@ -189,3 +189,13 @@ def test_an_encrypted_file_of_settings_is_not_taken_for_a_secret():
     found = differences_by_task(DEPLOY, tasks, {"haproxy.cfg": ENCRYPTED, "pooler": ENCRYPTED})
     assert found.keys() == set(tasks[:2])
     assert all("encrypted" in difference for difference in found.values())
+
+
+def test_a_password_file_that_libpq_would_ignore_is_decisive():
+    tasks = [
+        "copy: {content: 'port = 5432', dest: /etc/postgresql/15/main/postgresql.conf}",
+        "copy: {content: '*:*:*:repmgr:example', dest: ~postgres/.pgpass}",
+        "copy: {content: '*:*:*:repmgr:example', dest: ~/.pgpass, mode: '0600'}",
+        "service: {name: postgresql, state: started}",
+    ]
+    assert differences_by_task("", tasks).keys() == {tasks[1]}

@@ -43,6 +43,8 @@ DECISIVE = {
     "command: {cmd: psql, stdin: ALTER ROLE app SET synchronous_commit = off}": SETTINGS,
     "shell: etcdctl --endpoints=db1:2379 put /service/shop/config '{}'": SETTINGS,
     "consul_kv: {key: service/shop/config, value: '{}'}": SETTINGS,
+    f"yedit: {{src: {PATRONI}, key: ttl, value: 99}}": IN_PATRONI,
+    "patroni_config: {ttl: 99}": SETTINGS,
     "command: patronictl pause": "this task pauses automatic failover",
     "apt: {name: [haproxy], state: absent}": "this task removes the package haproxy",
 }
@@ -62,6 +64,8 @@ HARMLESS = (
     "command: rm -rf /var/lib/postgresql/*",
     "file: {path: /etc/patroni, state: directory}\n  when: out.stdout == 'x'",
     "user: {name: postgres, home: /var/lib/postgresql}",
+    "fail: {msg: no leader}\n  when: (out.stdout | from_json).leader",
+    "postgresql_db: {name: shop, login_unix_socket: /var/lib/postgresql}",
     "command: systemctl status patroni",
     "command: systemctl edit nginx",
     "shell: echo '@daily logrotate' | crontab -",
@@ -110,3 +114,13 @@ def test_a_rescue_that_may_run_is_decisive_if_it_changes_the_cluster():
     assert differences_by_task(DEPLOY, tasks) == {
         tasks[0]: f"a rescue changes {PATRONI} if a task of its block fails"
     }
+
+
+def test_an_edit_that_depends_on_a_rescue_or_on_changed_when_is_decisive():
+    tasks = [
+        "{block: [{command: probe}, {set_fact: {is_new: false}}], rescue: [{set_fact: {is_new: true}}]}",
+        f"{{lineinfile: {{path: {PATRONI}, line: 'tags: {{}}'}}, when: is_new}}",
+        "{command: probe, register: out, changed_when: out.stdout == 'new'}",
+        f"{{lineinfile: {{path: {PATRONI}, line: '# new'}}, when: out is changed}}",
+    ]
+    assert differences_by_task(DEPLOY, tasks).keys() == {tasks[1], tasks[3]}

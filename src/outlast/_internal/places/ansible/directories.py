@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import posixpath
 import re
 from collections.abc import Iterator
@@ -47,6 +48,9 @@ _ONLY_LOOKS: Final = {
 }
 """The arguments with which a program changes no content."""
 _DIRECTORY_OPTIONS: Final = {"tar": ("-C", "--directory"), "unzip": ("-d",), "wget": ("-P", "-O")}
+_WRITES_ONLY_ITS_PATH: Final = re.compile(
+    r"(postgresql|openssl|x509|consul)_.*|uri|etcd3|supervisorctl|haproxy"
+)
 _STATEMENT_END: Final = re.compile(r"\n|&&|;")
 _CHANGES_DIRECTORY: Final = re.compile(r"""\b(?:cd|pushd) +["']?([\w./@+-]+)""")
 _RUNS_LOCAL_SCRIPT: Final = re.compile(r"\s*(sudo +)?(\./|(ba)?sh +(\./)?\w)")
@@ -56,7 +60,7 @@ _ON_OTHER_HOST: Final = re.compile(r"[\w.@-]+:(/.*)")
 def changed_directories(event: PlaybookEvent) -> set[str]:
     """Return the paths at or below which a task may change files. They may be patterns."""
     if event.kind == "module":
-        paths = [] if is_harmless_module(event) else [event.path]
+        paths = [] if is_harmless_module(event) else _named_by_module(event)
     else:
         paths = list(_changed_by_script(event.text, event.path))
     return {posixpath.normpath(path) for path in paths if path.startswith("/") and UNKNOWN not in path}
@@ -64,12 +68,19 @@ def changed_directories(event: PlaybookEvent) -> set[str]:
 
 def remote_destinations(event: PlaybookEvent) -> set[str]:
     """Return the paths to which a command copies files on another host."""
-    found = set()
+    found: set[str] = set()
     for call in calls_in(event.text) if event.kind == "command" else ():
         if posixpath.basename(call.program) in ("rsync", "scp"):
             matches = filter(None, map(_ON_OTHER_HOST.fullmatch, _destinations(call)))
             found.update(posixpath.normpath(match[1]) for match in matches)
     return found
+
+
+def _named_by_module(event: PlaybookEvent) -> list[str]:
+    """Return a module's destination. One that we do not know, such as the project's own, may use any argument."""
+    if event.path.startswith("/") or _WRITES_ONLY_ITS_PATH.fullmatch(event.names[0]):
+        return [event.path]
+    return [value for value in json.loads(event.text).values() if isinstance(value, str)]
 
 
 def _changed_by_script(script: str, directory: str) -> Iterator[str]:

@@ -11,6 +11,7 @@ from typing import Final
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.deployment.commands import code_of
 from outlast._internal.deployment.discovery.file_names import kind_by_name
+from outlast._internal.deployment.services import running, with_units
 from outlast._internal.places.ansible.encrypted import SECRET
 from outlast._internal.places.ansible.guest.journal import VAULT, PlaybookEvent
 from outlast._internal.places.ansible.hosts import RenderedHosts
@@ -30,7 +31,11 @@ def leftovers(
     Args:
         read: The files that the services read, each with its host's name in the inventory.
     """
-    found = [*_unusable_files(run, hosts, read), *_removed_programs(run)]
+    found = [
+        *_unusable_files(run, hosts, read),
+        *_ignored_password_files(run, hosts),
+        *_removed_programs(run),
+    ]
     if pause := lasting_pause(run.events):
         found.append(
             difference_at(pause.task, "this task pauses automatic failover", "the lab does not run it")
@@ -42,7 +47,7 @@ def _unusable_files(
     run: PlaybookRun, hosts: RenderedHosts, read: Collection[tuple[str, str]]
 ) -> Iterator[LabDifference]:
     """Yield a difference for each file that only stands for an encrypted one, or is a script that cannot run."""
-    tasks = {(event.host, event.path): event.task for event in run.of_kind("wrote", "edited")}
+    tasks = _last_tasks(run)
     for name, path in sorted(tasks.keys() & read):
         host, task = hosts.by_inventory_name[name], tasks[name, path]
         text = host.text(path)
@@ -50,19 +55,34 @@ def _unusable_files(
             yield difference_at(
                 task, f"{path} holds the content of an encrypted file", "the lab lacks that content"
             )
-        elif text.startswith("#!") and not _may_be_executable(run, name, path):
+        elif text.startswith("#!") and not run.modes.get((name, path), 0) & 0o111:
             callers = "\n".join(host.text(other) for own, other in read if own == name and other != path)
-            if _is_run_directly(path, code_of(callers)):
+            if _is_run_directly(path, code_of(callers)) and not _may_get_mode(run, name, path):
                 lab = "the lab can run it; give this task a mode such as 0755"
                 yield difference_at(task, f"no task makes {path} executable", lab)
 
 
-def _may_be_executable(run: PlaybookRun, name: str, path: str) -> bool:
+def _ignored_password_files(run: PlaybookRun, hosts: RenderedHosts) -> Iterator[LabDifference]:
+    """Yield a difference for each password file that others may read. Patroni writes its own, so it needs none."""
+    if running(with_units(hosts.stack), "patroni"):
+        return
+    for (name, path), task in _last_tasks(run).items():
+        is_own = name in hosts.by_inventory_name and path.endswith(("/.pgpass", "/.pcppass"))
+        if is_own and run.modes.get((name, path), 0) & 0o077 and not _may_get_mode(run, name, path):
+            yours = f"other users may read {path}, so its passwords are ignored"
+            yield difference_at(task, yours, "the lab uses them; give this task the mode 0600")
+
+
+def _last_tasks(run: PlaybookRun) -> dict[tuple[str, str], str]:
+    return {(event.host, event.path): event.task for event in run.of_kind("wrote", "edited")}
+
+
+def _may_get_mode(run: PlaybookRun, name: str, path: str) -> bool:
+    """Return whether a command that was not run may change a file's mode."""
     commands = [
         event.text for event in run.of_kind("command") if event.host == name and "chmod" in event.text
     ]
-    is_named = any(part in command for command in commands for part in posixpath.split(path))
-    return is_named or (name, path) in run.executables
+    return any(part in command for command in commands for part in posixpath.split(path))
 
 
 def _is_run_directly(path: str, callers: str) -> bool:

@@ -12,10 +12,11 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-import yaml
-
+from outlast._internal.base.config.importers.base import Source
+from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.deployment.commands import code_of, significant_lines
+from outlast._internal.deployment.formats.yaml import read_yaml
 from outlast._internal.deployment.red_hat import red_hat_hosts
 from outlast._internal.deployment.services import HostService, services_of, with_units
 from outlast._internal.places.ansible.commands import calls_in, started_without_systemd
@@ -179,10 +180,9 @@ def _restart_settings(text: str) -> dict[str, str]:
 
 def _bootstrap(text: str) -> object:
     try:
-        document = yaml.safe_load(text)
-    except (yaml.YAMLError, ValueError, RecursionError):
+        return read_yaml(Source("", text), "patroni").data.get("bootstrap")
+    except ConfigError:
         return None
-    return document.get("bootstrap") if isinstance(document, dict) else None
 
 
 def _installs(event: PlaybookEvent, program: str) -> bool:

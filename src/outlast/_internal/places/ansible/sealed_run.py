@@ -71,7 +71,7 @@ class PlaybookRun:
     Attributes:
         log: The end of Ansible's output.
         files: The content of each file by its path, for each host.
-        executables: The files that have an execute bit, each with its host.
+        modes: The permissions of each file, by its host and its path.
         made_up: The secret variables that got made-up values.
         distribution: The hosts' distribution, unless a variable states it.
     """
@@ -80,7 +80,7 @@ class PlaybookRun:
     log: str
     events: list[PlaybookEvent]
     files: dict[str, dict[str, bytes]]
-    executables: set[tuple[str, str]]
+    modes: dict[tuple[str, str], int]
     made_up: set[str]
     distribution: str
 
@@ -185,16 +185,15 @@ def _read_run(document: Mapping[str, Any], made_up: set[str], distribution: str)
         texts = {key: _as_user_sees(stated[key]) for key in ("task", "text")}
         events.append(PlaybookEvent(**stated | texts | {"names": tuple(stated["names"])}))
     files: dict[str, dict[str, bytes]] = {host: {} for host in document["files"]}
-    executables = set()
+    modes = {}
     for host, own in document["files"].items():
-        for stated_path, (content, is_executable) in own.items():
+        for stated_path, (content, mode) in own.items():
             path = posixpath.normpath(f"/{stated_path.lstrip('/')}")
             files[host][path] = base64.b64decode(content)
-            if is_executable:
-                executables.add((host, path))
+            modes[host, path] = int(mode)
     made_up = made_up | {event.text for event in events if event.kind == "secret"}
     return PlaybookRun(
-        document["status"], _as_user_sees(document["log"]), events, files, executables, made_up, distribution
+        document["status"], _as_user_sees(document["log"]), events, files, modes, made_up, distribution
     )
 
 

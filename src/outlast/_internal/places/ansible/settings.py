@@ -46,6 +46,8 @@ def changes_settings(event: PlaybookEvent) -> bool:
     module = event.names[0] if event.kind == "module" else ""
     if module in _SETTING_MODULES or (module and is_harmless_module(event)):
         return module in _SETTING_MODULES
+    if "patroni" in module and not re.search("info|facts|status|list", module):
+        return True
     code = _code(event)
     if module in _STORE_MODULES:
         arguments = json.loads(event.text)

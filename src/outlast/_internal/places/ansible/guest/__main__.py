@@ -62,19 +62,20 @@ def _as_playbook(path: str) -> str:
     return str(playbook)
 
 
-def read_files(root: Path) -> dict[str, tuple[str, bool]]:
-    """Return a host's files by path, each in base64 and with whether it is executable. A link becomes a copy."""
+def read_files(root: Path) -> dict[str, tuple[str, int]]:
+    """Return a host's files by path, each in base64 and with its mode. A link becomes a copy."""
     files = {}
     for directory, _, names in os.walk(root, followlinks=True):
         for file in (Path(directory, name) for name in names):
             if file.is_file() and file.stat().st_size <= _FILE_BYTES_MAX:
                 content = base64.b64encode(file.read_bytes()).decode()
-                files[f"/{file.relative_to(root)}"] = (content, bool(file.stat().st_mode & 0o111))
+                files[f"/{file.relative_to(root)}"] = (content, file.stat().st_mode & 0o777)
     return files
 
 
 def main() -> None:
     log, journal = WORK / "log", WORK / "journal"
+    os.umask(0o022)  # as on a usual host
     journal.touch()
     Path.home().mkdir(parents=True, exist_ok=True)
     if (child := os.fork()) == 0:

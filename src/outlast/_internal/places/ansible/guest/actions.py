@@ -162,7 +162,8 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             self._skip(arguments)
         if not self._stated.may_fail and module != "debug":
             note_possible_failure(self._variables)
-        self._certainty = "unknown" if self._stated.may_fail else "succeeded"
+        is_predictable = not (self._stated.may_fail or self._stated.may_be_unchanged)
+        self._certainty = "succeeded" if is_predictable else "unknown"
         return self._unknown_result()
 
     def _is_made_already(self, arguments: Arguments) -> bool:
@@ -221,6 +222,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             return {}
         result = self._real_actions().run(self._stated.module, arguments)
         if result.get("failed") and RESCUE in self._variables:
+            self._task.ignore_errors = False
             return {**result, RESCUED: True}
         if result.get("failed"):
             self._files.record("stopped", text=str(result.get("msg")))

@@ -135,7 +135,7 @@ class CallbackModule(CallbackBase):  # type: ignore[misc]
             for name in task.args:
                 if not want_secret(name):
                     mark(result._host.name, name, "unknown")
-        elif task.ignore_errors or stated_task(task).module in CHECKS:
+        elif task.ignore_errors:
             self._record_lost(result, "failed", message)
         else:
             record(PlaybookEvent("stopped", result._host.name, task.get_path(), text=message))

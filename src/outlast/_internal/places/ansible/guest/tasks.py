@@ -13,7 +13,6 @@ from ansible.plugins.loader import connection_loader
 
 from .journal import CONTROLLER
 from .legacy import with_modern_keywords
-from .rescues import RESCUE, trusted
 
 ACTION: Final = "outlast_stand_in"
 FACTS: Final = "outlast_facts"
@@ -38,11 +37,13 @@ class StatedTask:
         action: The module's name, with its collection if the project gives one.
         arguments: The module's arguments, before templating.
         may_fail: Whether the playbook goes on if the task fails.
+        may_be_unchanged: Whether an expression decides if the task counts as changed.
     """
 
     action: str
     arguments: dict[str, Any]
     may_fail: bool = False
+    may_be_unchanged: bool = False
 
     @property
     def module(self) -> str:
@@ -93,7 +94,9 @@ def _replace_connections() -> None:
 def _hand_over(data: Any) -> Any:
     keywords = {key: value for key, value in data.items() if not key.startswith("with_")}
     action, arguments, _ = ModuleArgsParser(keywords).parse(skip_action_validation=True)
-    stated = StatedTask(str(action), arguments, bool(data.get("ignore_errors")) or "failed_when" in data)
+    may_fail = bool(data.get("ignore_errors")) or "failed_when" in data
+    is_change_stated = str(data.get("changed_when")).lower() in ("false", "true")
+    stated = StatedTask(str(action), arguments, may_fail, "changed_when" in data and not is_change_stated)
     if stated.module in _NATIVE and stated.module not in ("set_fact", *INCLUDES):
         return data
     changed = copy.copy(data)  # the copy keeps the file and the line
@@ -103,9 +106,7 @@ def _hand_over(data: Any) -> Any:
     for key in data:
         if key not in (*_KEPT_KEYWORDS, "ignore_errors") and not key.startswith("with_"):
             del changed[key]
-    if stated.module in CHECKS and not stated.may_fail:
-        changed["ignore_errors"] = trusted(f"{{{{ {RESCUE} is not defined }}}}")
-    if str(data.get("changed_when")).lower() in ("false", "true"):  # it decides whether a handler runs
+    if is_change_stated:  # it decides whether a handler runs
         changed["changed_when"] = data["changed_when"]
     if "local_action" in data:
         changed["delegate_to"] = CONTROLLER
