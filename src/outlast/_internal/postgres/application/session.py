@@ -132,8 +132,8 @@ class ProgramSession:
         self._start_timeout_s = settings.start_timeout or scaled(_START_TIMEOUT_S)
         self._variables["PATH"] = f"{self._link_client_programs()}:{self._variables['PATH']}"
         self._application = self._for_worker(file_secrets, is_lab=is_lab)
-        self._application_file = self._drain_file.with_suffix(worker.APPLICATION_SUFFIX)
-        self.env = dict(WORKER_ENV)
+        self._application_file = self._drain_file.with_suffix(".application")
+        self.env = {**WORKER_ENV, worker.VARIABLE: self._application_file.name}
 
     def _for_worker(self, file_secrets: list[str], *, is_lab: bool) -> worker.Application:
         settings = self._settings

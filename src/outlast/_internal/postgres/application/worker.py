@@ -2,9 +2,10 @@
 
     python -m outlast._internal.postgres.application.worker CONFIG.json [--setup]
 
-The application's environment, set-up and other processes arrive in the private file CONFIG.application. That holds
-secrets, so the worker deletes it. With ``--setup``, the process starts the sidecars and runs the set-up. If there are
-sidecars, it then stays beside the application's own worker, until it gets SIGTERM.
+The application's environment, set-up and other processes arrive in a private file beside CONFIG.json, which the
+variable ``OUTLAST_APPLICATION`` names. That file holds secrets, so the worker deletes it. With ``--setup``, the process
+starts the sidecars and runs the set-up. If there are sidecars, it then stays beside the application's own worker, until
+it gets SIGTERM.
 """
 
 from __future__ import annotations
@@ -48,7 +49,7 @@ from outlast._internal.results.history.heartbeat import Heartbeat, handle_signal
 from outlast._internal.results.history.programs import LOAD_SCRIPT
 from outlast._internal.results.history.rehearsal import StageName
 
-APPLICATION_SUFFIX: Final = ".application"
+VARIABLE: Final = "OUTLAST_APPLICATION"
 HOSTS_FILE: Final = "application-hosts"
 DRAIN_SUFFIX: Final = ".drain"
 SAMPLES_SUFFIX: Final = ".samples"
@@ -93,7 +94,7 @@ class Application(TypedDict):
 
 
 def _read_application(file: Path, *, is_last_reader: bool) -> Application:
-    path = file.with_suffix(APPLICATION_SUFFIX)
+    path = file.with_name(os.environ.pop(VARIABLE))
     application: Application = json.loads(path.read_text())
     if is_last_reader:
         path.unlink()
