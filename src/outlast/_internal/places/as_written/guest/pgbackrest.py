@@ -61,7 +61,7 @@ class Parse(TypedDict):
     options: dict[str, str]
 
 
-class Call(TypedDict):
+class SeenCall(TypedDict):
     """How one of the user's commands calls pgBackRest.
 
     Attributes:
@@ -156,13 +156,13 @@ def _with_stand_ins(arguments: list[str], command: str) -> list[str]:
     return arguments
 
 
-def _describe(arguments: list[str], command: str) -> Call:
+def _describe(arguments: list[str], command: str) -> SeenCall:
     naming = list(filter(_NAMING.match, arguments))
     parses = {command: _parse(arguments)}
     for other in ("backup", "restore"):
         parses[other] = _parse([*naming, other])
     variables = {name: value for name, value in os.environ.items() if name.startswith("PGBACKREST_")}
-    return Call(arguments=naming, variables=variables, parses=parses)
+    return SeenCall(arguments=naming, variables=variables, parses=parses)
 
 
 def _joined(words: list[str]) -> list[str]:

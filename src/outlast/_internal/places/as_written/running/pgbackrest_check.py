@@ -20,7 +20,7 @@ from outlast._internal.lab.interfaces.recovery import InconclusiveError
 from outlast._internal.places.as_written.guest.pgbackrest import (
     CHECK,
     OWN_COMMAND,
-    Call,
+    SeenCall,
     is_directory,
     repositories,
 )
@@ -110,7 +110,7 @@ class PgBackRestCheck:
         has_job = any(job.host == host.name for job in BackupPlan.of(self._stack).jobs)
         return ("restore", "backup") if has_job else ("restore",)
 
-    def _refusals(self, host: StackHost, call: Call, others: Sequence[str]) -> Iterator[OutlastError]:
+    def _refusals(self, host: StackHost, call: SeenCall, others: Sequence[str]) -> Iterator[OutlastError]:
         own = next(iter(call["parses"]))
         for command in (own, *others):
             error = call["parses"][command]["error"]
@@ -121,7 +121,7 @@ class PgBackRestCheck:
                 )
                 return
 
-    def _unplanned_directories(self, host: StackHost, call: Call) -> Iterator[OutlastError]:
+    def _unplanned_directories(self, host: StackHost, call: SeenCall) -> Iterator[OutlastError]:
         """Yield an error for each directory in which pgBackRest archives, but which the lab's plan did not expect."""
         predicted = predicted_repositories(self._stack, host).values()
         expected = {posixpath.normpath(own["path"]) for own in predicted if is_directory(own)}
@@ -133,7 +133,7 @@ class PgBackRestCheck:
                     f"share that directory, list it in each HOST{SHARED}"
                 )
 
-    async def calls(self, host: StackHost, command: str) -> list[Call]:
+    async def calls(self, host: StackHost, command: str) -> list[SeenCall]:
         """Run an archive_command or a restore_command for a WAL file that does not exist, and return its calls."""
         if "pgbackrest" not in command and not pgbackrest_command(self._stack, host):
             return []
@@ -217,5 +217,5 @@ def _unit_of(host: StackHost) -> str:
     return service.unit.name if service else ""
 
 
-def _options_of(call: Call) -> dict[str, str]:
+def _options_of(call: SeenCall) -> dict[str, str]:
     return next(iter(call["parses"].values()))["options"]
