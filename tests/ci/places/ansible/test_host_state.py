@@ -199,3 +199,10 @@ def test_a_password_file_that_libpq_would_ignore_is_decisive():
         "service: {name: postgresql, state: started}",
     ]
     assert differences_by_task("", tasks).keys() == {tasks[1]}
+
+
+def test_a_crontab_whose_only_job_is_disabled_is_no_difference(tmp_path):
+    write_project(f"{DEPLOY}- cron: {{name: backup, user: postgres, job: {BACKUP}, disabled: true}}\n")
+    done = outlast("import", "site.yml", "-i", "inventory", "--hosts", str(tmp_path / "hosts"))
+    assert done.code == 0, done.err
+    assert "crontabs/postgres" not in done.out + done.err

@@ -80,6 +80,8 @@ def leave_out_side_services(stack: Stack) -> None:
             left_out = stack.differ(host.name, "confd rewrites haproxy.cfg", lab, decisive=False)
             _replace_unit(host, "confd", left_out)
         for path in filter(_JOB.fullmatch, host.files):
+            if not code_of(host.text(path)).strip():
+                continue  # all its jobs are disabled or removed
             files = [path, *_unit_files(host, _job_name(path))]
             lab = "the lab starts only services and timers"
             if takes_backup(_code_of_job(host, files)):
