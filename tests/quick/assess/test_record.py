@@ -2,10 +2,11 @@
 
 import json
 
+from duty_cells import duty_cell
+
 from outlast._internal.assess.outcome import Occurrence, RunOutcome
 from outlast._internal.assess.record import FinishedRun, TrialKey
 from outlast._internal.results.history.assessment import FindingKind
-from outlast._internal.results.history.coverage import HostDuty
 
 QUOTED = "connection failed: password=Canary-81x"
 
@@ -14,7 +15,7 @@ def test_every_text_is_redacted_without_being_listed():
     outcome = RunOutcome(
         seed=1,
         found={FindingKind.LOST_WRITES: Occurrence(QUOTED, advice=QUOTED, stuck_problem=QUOTED)},
-        duties=(HostDuty("db1", "takes over", facts=(QUOTED,), risks=(QUOTED,)),),
+        duties=(duty_cell("db1", "takes over", facts=(QUOTED,), risks=(QUOTED,), evidence=(QUOTED,)),),
         unchecked=(QUOTED,),
         versions={"Patroni": QUOTED},
         log_templates={QUOTED: 1.0},

@@ -14,9 +14,11 @@ from outlast._internal.deployment.facts.checks import problems_of
 from outlast._internal.deployment.facts.model import ObservedHost
 from outlast._internal.deployment.facts.pg_auto_failover import observe_autoctl
 from outlast._internal.deployment.formats.pg_autoctl import read_autoctl_config
+from outlast._internal.deployment.model.deployment import Deployment
+from outlast._internal.deployment.model.rollout import rollout_order
 from outlast._internal.lab.hosts.attached.transport import MachineAccess
 from outlast._internal.places.as_written.reading.reader import read_stack
-from outlast._internal.places.as_written.steps.servers import _restart_steps
+from outlast._internal.places.as_written.steps.server_restarts import ServerRestarts
 
 
 def shell(script):
@@ -41,7 +43,9 @@ def test_the_check_fails_if_pg_autoctl_does():
 
 def test_a_restart_for_a_parameter_checks_first(tmp_path):
     write_formation(tmp_path)
-    standbys, primary = _restart_steps(read_stack([str(tmp_path)]), ["db1"])
+    stack = read_stack([str(tmp_path)])
+    order = rollout_order(Deployment.of(stack), Deployment.of(stack))
+    standbys, primary = ServerRestarts(stack, order, {"db1": []}).after_edits()
     for step in (standbys, primary):
         assert step.index("config get replication.backup_directory") < step.index("systemctl restart")
 

@@ -16,6 +16,7 @@ def test_a_restart_waits_as_long_as_the_limits_state(monkeypatch):
     spec = load_cluster("patroni", ())
     running = AsyncMock(spec=operation.Restartable)
     running.spec, running.view = spec, AsyncMock()
+    running.lab = SimpleNamespace(hosts={})
     handle = SimpleNamespace(
         spec=spec, running=running, limits=Limits(ready_s=7), _runner=asyncio, _say=print
     )

@@ -73,7 +73,7 @@ _Versions = Mapping[str, PlaybookEvent]
 
 
 @dataclass(slots=True)
-class _Process:
+class _StartedService:
     """The versions of a host's files at the moments when one service read them."""
 
     is_running: bool = False
@@ -116,7 +116,7 @@ def unread_changes(run: PlaybookRun, hosts: RenderedHosts) -> list[LabDifference
 def _of_service(
     service: HostService, events: Sequence[PlaybookEvent], is_debian: bool
 ) -> Iterator[LabDifference]:
-    process, versions = _Process(), dict[str, PlaybookEvent]()
+    process, versions = _StartedService(), dict[str, PlaybookEvent]()
     may_be_installed = is_debian
     for event in events:
         if event.kind == "version":
@@ -133,7 +133,7 @@ def _of_service(
         yield from _compare(service, process, versions)
 
 
-def _compare(service: HostService, process: _Process, last: _Versions) -> Iterator[LabDifference]:
+def _compare(service: HostService, process: _StartedService, last: _Versions) -> Iterator[LabDifference]:
     def differs(path: str, read: _Versions, part: Callable[[str], object] = significant_lines) -> bool:
         return path in last and part(last[path].text) != part(read[path].text if path in read else "")
 

@@ -33,7 +33,7 @@ def run_playbook() -> None:
         (action_loader, ACTION, "from guest.actions import ActionModule"),
         (callback_loader, "outlast", "from guest.callback import CallbackModule"),
         (filter_loader, "outlast", "from guest.legacy import FilterModule"),
-        (filter_loader, "outlast_vault", "from guest.vault import FilterModule"),
+        (filter_loader, "outlast_vault", "from guest.vault import VaultFilters as FilterModule"),
     ):
         directory = WORK / loader.subdir
         directory.mkdir(exist_ok=True)

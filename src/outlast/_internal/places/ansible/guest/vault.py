@@ -21,7 +21,7 @@ _NOT_ONE_SECRET: Final = re.compile(
 )
 
 
-class FilterModule:
+class VaultFilters:
     """The filter through which each stand-in for an encrypted value passes when Ansible uses it."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
