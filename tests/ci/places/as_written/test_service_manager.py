@@ -8,6 +8,7 @@ import pytest
 from program import outlast
 from skips import needs
 from sound_files import write
+from unit_cases import SERVICES, UNITS, service_files
 from waiting import delay
 
 from outlast._internal.lab.clusters import lookup
@@ -17,7 +18,6 @@ from outlast._internal.places.as_written.running.scripts import run_script, try_
 from outlast._internal.places.as_written.sandbox import hosts
 
 pytestmark = [pytest.mark.lab, needs("ip")]
-UNITS = "etc/systemd/system"
 PERIOD_S = 3
 SETTINGS = """\
 listen_addresses = '*'
@@ -36,34 +36,6 @@ PrivateTmp=yes
 ReadWritePaths=/var/lib/pgsql /run/postgresql /mnt/wal
 ExecStart=/usr/pgsql-16/bin/postgres -D /var/lib/pgsql/16/data
 """
-# The directives of a service, its shell code, and whether that works.
-SERVICES = [
-    (
-        "User=postgres",
-        "touch /etc/a /srv/a ~root/a; test -w /dev/watchdog; sudo true; ip link show eth0",
-        True,
-    ),
-    ("ProtectSystem=full", "touch /etc/a", False),
-    ("ProtectSystem=full", "touch /srv/a; ip address add 192.0.2.200/24 dev eth0", True),
-    ("User=postgres\nProtectSystem=strict", "sudo touch /srv/a", False),
-    ("ProtectSystem=strict\nReadWritePaths=/srv\nStateDirectory=job", "touch /srv/a /var/lib/job/a", True),
-    ("ProtectSystem=strict\nExecStartPre=+/usr/bin/touch /srv/early", "test -e /srv/early", True),
-    ("ProtectSystem=strict\nReadWritePaths=/mnt", "touch /mnt/wal/a", True),
-    ("ReadOnlyPaths=/mnt", "touch /mnt/wal/a", False),
-    ("InaccessiblePaths=/srv/file", "grep text /srv/file", False),
-    ("ProtectHome=yes", "test -e ~root/a", False),
-    ("ProtectHome=read-only", "test -e ~root/a; test ! -w ~root/a", True),
-    ("PrivateTmp=yes\nExecStartPre=/usr/bin/touch /tmp/own", "test -e /tmp/own; test ! -e /tmp/tick", True),
-    ("", "test -e /tmp/own", False),
-    ("User=postgres\nPrivateDevices=yes", "test -w /dev/watchdog", False),
-    ("DevicePolicy=closed", "test -w /dev/watchdog", False),
-    ("PrivateNetwork=yes", "ip link show eth0", False),
-    ("User=postgres\nNoNewPrivileges=yes", "sudo true", False),
-    ("NoNewPrivileges=yes", "sudo -u postgres true", True),
-    ("ExecStartPre=-/bin/false\nEnvironment=A=1", "test $$(echo 1) = ${A}", True),
-    ("ExecCondition=/bin/false", "false", True),
-    ("", "[[ a ]]", True),  # sh is bash on Red Hat
-]
 
 
 def files():
@@ -74,16 +46,13 @@ def files():
         "etc/systemd/system-preset/50-stack.preset": PRESET,
         "etc/outlast/shared": "/mnt/wal\n",
         "dev/watchdog": "",
-        "srv/file": "text\n",
     }
     for name, accuracy in (("tick", "AccuracySec=1ms"), ("lazy", ""), ("disabled", "AccuracySec=1ms")):
         triggers = f"OnBootSec=1\nOnUnitActiveSec={PERIOD_S}\n{accuracy}"
         own[f"{UNITS}/{name}.timer"] = f"[Timer]\n{triggers}\n[Install]\nWantedBy=timers.target\n"
         own[f"{UNITS}/{name}.service"] = f"[Service]\nExecStart=/bin/sh -c 'date +%%s.%%N >> /tmp/{name}'\n"
-    for number, (lines, code, _) in enumerate(SERVICES):
-        own[f"{UNITS}/job{number}.service"] = (
-            f"[Service]\nType=oneshot\n{lines}\nExecStart=/bin/sh -ec '{code}'\n"
-        )
+    own |= service_files()
+    own[f"{UNITS}/bash.service"] = "[Service]\nType=oneshot\nExecStart=/bin/sh -ec '[[ a ]]'\n"
     return {"hosts": "192.0.2.11 db1\n"} | {f"db1/{path}": text for path, text in own.items()}
 
 
@@ -94,9 +63,13 @@ async def test_timers_keep_their_periods_and_services_their_sandboxes(request, t
     assert done.code == 0, done.err
     cluster = lookup.attach("units")
     await check_timers(cluster)
+    wrong = []
     for number, (lines, code, works) in enumerate(SERVICES):
         done = await try_service(cluster.lab, "db1", f"job{number}", 30)
-        assert (done.code == 0) == works, (lines, code, done.stdout)
+        if (done.code == 0) != works:
+            wrong.append((lines, code, done.stdout))
+    assert wrong == []
+    assert (await try_service(cluster.lab, "db1", "bash", 30)).code == 0  # sh is bash on Red Hat
     await check_boot(cluster)
 
 

@@ -49,6 +49,7 @@ _RESTARTS_AFTER: Final = {
     "on-abnormal": ("signal", "timeout"),
     "on-abort": ("signal",),
 }
+_EXIT_STDOUT: Final = 209
 _SKIPPING_STATUSES: Final = range(1, 255)
 """The exit statuses with which ``ExecCondition`` skips a service without failing it."""
 
@@ -190,6 +191,7 @@ class UnitSupervisor:
             self.state = "activating"
             try:
                 self._prepare()
+                self._check_output_files()
                 if await self._is_skipped():
                     self._finish(0)
                     if not self._started.done():
@@ -239,6 +241,16 @@ class UnitSupervisor:
             has_network=not unit.is_on("PrivateNetwork"),
             may_gain_privileges=not unit.is_on("NoNewPrivileges"),
         )
+
+    def _check_output_files(self) -> None:
+        """Fail a job under test if systemd could not open its log. A lab sends the output elsewhere."""
+        if self.output is None:
+            return
+        for key in ("StandardOutput", "StandardError"):
+            mode, _, path = self.unit.get(key).partition(":")
+            if mode in ("file", "append", "truncate") and not Path(path).parent.is_dir():
+                self._report("systemd", f"{key}: cannot open {path}: No such file or directory")
+                raise _ExitedError(_EXIT_STDOUT)
 
     def _finish(self, status: int) -> None:
         """Note the end of a run. Its sandbox stays for as long as a process, such as Patroni's server, is left."""
