@@ -29,6 +29,7 @@ def test_a_timer_is_not_a_service_and_one_without_a_file_stays_decisive():
 - systemd: name=heal.timer enabled=yes state=started
 - command: systemctl enable --now other.timer
 - systemd: name=unwanted.timer enabled=no state=stopped
+- systemd: name=fstrim.timer enabled=yes state=started
 """
     write_project(DEPLOY + tasks)
     playbook = rendered()

@@ -145,7 +145,7 @@ def test_softdog_gives_a_host_its_watchdog_which_patroni_must_be_allowed_to_use(
 def test_a_script_that_a_service_runs_must_be_executable():
     script = 'copy: {content: "#!/bin/sh\\n", dest: /opt/bin/%s}'
     tasks = [script % name for name in ("plain", "moded, mode: '0755'", "interpreted", "unused", "changed")]
-    tasks.append("file: {path: /opt/bin/changed, mode: u+x}")
+    tasks.append("file: {path: /opt/bin/changed, mode: a+x}")
     callbacks = "on_start: /opt/bin/plain, on_stop: /opt/bin/moded, on_reload: /bin/sh /opt/bin/interpreted"
     files = {TEMPLATE_FILE: f"{TEMPLATE}  callbacks: {{{callbacks}, on_restart: /opt/bin/changed}}\n"}
     assert differences_by_task(DEPLOY, tasks, files) == {tasks[0]: "no task makes /opt/bin/plain executable"}

@@ -46,6 +46,11 @@ _RED_HAT_CLUSTER: Final = re.compile(r"/var/lib/pgsql/(\d+/)?data/(?=\w+\.conf$)
 _CLONES: Final = re.compile(r"\bstandby +clone\b|\bpg_basebackup\b")
 _TRIGGERS: Final = (".timer", ".socket", ".path", ".mount")
 """The kinds of unit that are not services, and that the lab does not start."""
+_OF_THE_SYSTEM: Final = re.compile(
+    r"(fstrim|logrotate|man-db|e2scrub_all|dnf-makecache|sysstat-\w+|systemd-tmpfiles-clean|raid-check)\.timer"
+    r"|(sshd?|cockpit)\.socket"
+)
+"""Matches the units of a distribution that neither stop a cluster's programs nor change its settings."""
 _FOUNDS_CLUSTER: Final = re.compile(r"\b(primary|master) +register\b")
 
 
@@ -133,7 +138,8 @@ class RenderedHosts:
             states = unit_states(self._events_of(name), host)
             for unit in states.at_boot | states.is_running:
                 is_active = states.at_boot.get(unit) or states.is_running.get(unit)
-                if unit.endswith(_TRIGGERS) and is_active and not unit_files(host, unit):
+                is_known = unit_files(host, unit) or _OF_THE_SYSTEM.fullmatch(unit)
+                if unit.endswith(_TRIGGERS) and is_active and not is_known:
                     yours = f"a task starts {unit}, whose file no task writes"
                     self.stack.differ(self.stack.origin, yours, "the lab starts only services")
             for reason in idle_backups(host, states):

@@ -47,7 +47,7 @@ def _unusable_files(
     run: PlaybookRun, hosts: RenderedHosts, read: Collection[tuple[str, str]]
 ) -> Iterator[LabDifference]:
     """Yield a difference for each file that only stands for an encrypted one, or is a script that cannot run."""
-    tasks = _last_tasks(run)
+    tasks = last_tasks(run)
     for name, path in sorted(tasks.keys() & read):
         host, task = hosts.by_inventory_name[name], tasks[name, path]
         text = host.text(path)
@@ -57,7 +57,7 @@ def _unusable_files(
             )
         elif text.startswith("#!") and not run.modes.get((name, path), 0) & 0o111:
             callers = "\n".join(host.text(other) for own, other in read if own == name and other != path)
-            if _is_run_directly(path, code_of(callers)) and not _may_get_mode(run, name, path):
+            if is_run_directly(path, code_of(callers)) and not _may_get_mode(run, name, path):
                 lab = "the lab can run it; give this task a mode such as 0755"
                 yield difference_at(task, f"no task makes {path} executable", lab)
 
@@ -66,14 +66,14 @@ def _ignored_password_files(run: PlaybookRun, hosts: RenderedHosts) -> Iterator[
     """Yield a difference for each password file that others may read. Patroni writes its own, so it needs none."""
     if running(with_units(hosts.stack), "patroni"):
         return
-    for (name, path), task in _last_tasks(run).items():
+    for (name, path), task in last_tasks(run).items():
         is_own = name in hosts.by_inventory_name and path.endswith(("/.pgpass", "/.pcppass"))
         if is_own and run.modes.get((name, path), 0) & 0o077 and not _may_get_mode(run, name, path):
             yours = f"other users may read {path}, so its passwords are ignored"
             yield difference_at(task, yours, "the lab uses them; give this task the mode 0600")
 
 
-def _last_tasks(run: PlaybookRun) -> dict[tuple[str, str], str]:
+def last_tasks(run: PlaybookRun) -> dict[tuple[str, str], str]:
     return {(event.host, event.path): event.task for event in run.of_kind("wrote", "edited")}
 
 
@@ -85,7 +85,7 @@ def _may_get_mode(run: PlaybookRun, name: str, path: str) -> bool:
     return any(part in command for command in commands for part in posixpath.split(path))
 
 
-def _is_run_directly(path: str, callers: str) -> bool:
+def is_run_directly(path: str, callers: str) -> bool:
     """Return whether cron, or some code, runs a script without naming its interpreter."""
     interpreters = re.findall(rf"(?<![\w./-])({_INTERPRETER})?{re.escape(path)}(?![\w./-])", callers)
     return path.startswith("/etc/cron.") or "" in interpreters

@@ -24,10 +24,13 @@ from outlast._internal.lab.hosts.state import cache_folder
 from outlast._internal.places.ansible.doubts import Doubts
 from outlast._internal.places.ansible.encrypted import assume_equal_secrets
 from outlast._internal.places.ansible.guest.journal import HOSTS
+from outlast._internal.places.ansible.host_network import network_differences
 from outlast._internal.places.ansible.hosts import RenderedHosts
 from outlast._internal.places.ansible.installation import find_ansible
 from outlast._internal.places.ansible.leftovers import leftovers
 from outlast._internal.places.ansible.messages import first_error, hint_for_plugin, place_of_error
+from outlast._internal.places.ansible.package_data import leftover_clusters
+from outlast._internal.places.ansible.permissions import forbidden_files
 from outlast._internal.places.ansible.playbook import Playbook
 from outlast._internal.places.ansible.restarts import unread_changes
 from outlast._internal.places.ansible.sealed_run import COLLECT_HINT, PlaybookRun, run_playbook
@@ -89,6 +92,8 @@ def render(playbook: Playbook, progress: Callable[[str], None]) -> RenderedPlayb
     doubts.require_values(playbook)
     hosts.stack.differences += [*doubts.differences(), *unread_changes(run, hosts), *_guesses(run, playbook)]
     hosts.stack.differences += leftovers(run, hosts, doubts.read)
+    for find in (forbidden_files, leftover_clusters, network_differences):
+        hosts.stack.differences += find(run, hosts)
     hosts.stack.differences += assume_equal_secrets(run, hosts, doubts.read)
     _require_server(hosts.stack, run)
     return RenderedPlaybook(hosts.stack, _templates(run, hosts))

@@ -53,7 +53,8 @@ _STARTED_BY_PACKAGE: Final = {
     "postgres": r"postgresql(-[\d.]+)?",
 }
 """The programs that Debian starts as soon as a package is installed, with that package."""
-_PREVENT_START: Final = ("/usr/sbin/policy-rc.d", "/etc/postgresql-common/createcluster.conf")
+START_POLICY: Final = "/usr/sbin/policy-rc.d"
+CLUSTER_POLICY: Final = "/etc/postgresql-common/createcluster.conf"
 _CONTROLLERS: Final = {
     "postgres": r"pg_ctl(cluster)?|repmgr",
     "repmgrd": "repmgr",
@@ -118,12 +119,13 @@ def _of_service(
 ) -> Iterator[LabDifference]:
     process, versions = _StartedService(), dict[str, PlaybookEvent]()
     may_be_installed = is_debian
+    policies = (START_POLICY, CLUSTER_POLICY) if service.program == "postgres" else (START_POLICY,)
     for event in events:
         if event.kind == "version":
             versions[event.path] = event
         states = list(_states(event, service))
-        if may_be_installed and _installs(event, service.program):
-            if "policy_rc_d" not in event.text and versions.keys().isdisjoint(_PREVENT_START):
+        if may_be_installed and installs(event, service.program):
+            if "policy_rc_d" not in event.text and versions.keys().isdisjoint(policies):
                 states.insert(0, "installed")
             may_be_installed = False
         may_be_installed &= "masked" not in states
@@ -185,11 +187,17 @@ def _bootstrap(text: str) -> object:
         return None
 
 
-def _installs(event: PlaybookEvent, program: str) -> bool:
+def installs(event: PlaybookEvent, program: str) -> bool:
     package = _STARTED_BY_PACKAGE.get(program)
     if package is None or event.condition:
         return False
     return any(is_installed and re.fullmatch(package, name) for name, is_installed in package_changes(event))
+
+
+def reboots(event: PlaybookEvent) -> bool:
+    if event.kind == "module":
+        return event.names[0] == "reboot"
+    return event.kind == "command" and bool(_REBOOTS.search(code_of(event.text)))
 
 
 def _reloads_patroni(event: PlaybookEvent) -> bool:
@@ -206,7 +214,7 @@ def _states(event: PlaybookEvent, service: HostService) -> Iterator[str]:
     if event.kind not in ("command", "module"):
         return
     module = event.names[0] if event.kind == "module" else ""
-    if module == "reboot" or (not module and _REBOOTS.search(code_of(event.text))):
+    if reboots(event):
         yield "restarted"
     elif module == "supervisorctl" and program_of(event.path) == program:
         yield str(json.loads(event.text).get("state"))

@@ -163,6 +163,7 @@ class _Copy:
             self._record_file(path)
             if keeps_existing and path.startswith("/etc/"):
                 files.record("packaged", path)
+        files.record_owners(written, self._arguments)
         files.touched += [path for path in before if path not in after]
         if not only and self._remote_paths:
             files.record("merged", own, names=self._remote_paths)

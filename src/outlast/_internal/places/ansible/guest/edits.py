@@ -36,11 +36,14 @@ def edit_file(module: str, arguments: Arguments, files: HostFiles) -> dict[str, 
         result = _set_state(path, arguments, files)
     elif module == "sysctl":
         result = _set_kernel_setting(path, arguments, files)
+        _record_loading(path, arguments, files)
     elif module in _CRON_EDITORS:
         result = _edit_crontab(module, path, arguments, files)
     else:
         place = files.open_for_edit(path, may_create=is_set(arguments, "create"))
         result = run_module(module, _at(str(place), arguments))
+    below = files.files_below(path) if is_set(arguments, "recurse") else ()
+    files.record_owners([files.full_path(path), *below], arguments)
     return {"changed": bool(result.get("changed")), "dest": path, "path": path}
 
 
@@ -76,6 +79,15 @@ def _set_kernel_setting(path: str, arguments: Arguments, files: HostFiles) -> Ar
     return run_module("lineinfile", {**edit, "line": f"{name}={value.strip()}", "create": True})
 
 
+def _record_loading(path: str, arguments: Arguments, files: HostFiles) -> None:
+    """Record the command with which the module ``sysctl`` makes its change take effect."""
+    files.record_versions()
+    if is_set(arguments, "reload", default=True):
+        files.record("command", text=f"sysctl -p {files.full_path(path)}")
+    elif is_set(arguments, "sysctl_set"):
+        files.record("command", text=f"sysctl -w {arguments.get('name') or arguments['key']}=VALUE")
+
+
 def _set_state(path: str, arguments: Arguments, files: HostFiles) -> Arguments:
     """Run the module ``file``."""
     state, place, own = arguments.get("state"), files.locate(path), files.full_path(path)
@@ -86,6 +98,7 @@ def _set_state(path: str, arguments: Arguments, files: HostFiles) -> Arguments:
         return _link(path, stated, files)
     if state == "absent":
         files.touched += files.files_below(path)
+        files.record("emptied", own)
         unit = _UNIT_LINK.fullmatch(own)
         if unit and unit["wants"]:
             files.record("service", unit["unit"].removesuffix(".service"), "disabled")

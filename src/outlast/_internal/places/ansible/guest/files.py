@@ -6,6 +6,7 @@ import base64
 import os
 import posixpath
 import re
+from collections.abc import Collection
 from pathlib import Path
 from typing import Any, Final
 
@@ -56,6 +57,13 @@ class HostFiles:
                 self.record("version", path)
             elif place.is_file() and place.stat().st_size <= _VERSION_BYTES_MAX:
                 self.record("version", path, place.read_text(errors="replace"))
+
+    def record_owners(self, paths: Collection[str], arguments: Arguments) -> None:
+        """Record the files that a task gives to a user or a group other than root."""
+        for key in ("owner", "group"):
+            if str(arguments.get(key) or self.account.user) not in ("root", "0"):
+                for path in paths:
+                    self.record("given", path, key)
 
     def full_path(self, path: str) -> str:
         """Return a path on the host without ``~`` and the usual links."""

@@ -32,7 +32,9 @@ EventKind = Literal[
     "merged",  # a directory has got the files of another; names: that one
     "linked",  # names: the link's target
     "permitted",  # a task sets the owner, the group or the mode
+    "given",  # text: owner or group, if that is not root
     "directory",
+    "emptied",  # a task deletes the path, if that task runs
     "removed",  # by a task that is certain to run
     "packaged",  # an edit of a file that the playbook has not written
     "service",  # path: the unit; text: its new state, such as enabled, or restarted, reloaded or reread
