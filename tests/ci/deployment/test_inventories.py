@@ -53,7 +53,11 @@ all:
         db1: {ttl: 50}
     zone:
       hosts: {db2: }
-      vars: {ttl: 60}
+      vars:
+        ttl: 60
+        site: Zürich
+        failsafe: yes
+        switches: [&switch Off, *switch, 'on', y, oN, NO, not on, !!str off]
 """
 PRIORITY = "[a]\ndb1\n[b]\ndb1\n[a:vars]\nttl=1\nansible_group_priority=10\n[b:vars]\nttl=2\n"
 DEPTH = "[a:children]\nb\n[b:children]\nc\n[c]\ndb1\n[x:children]\nz\n[y:children]\nz\n[z]\ndb1\n"

@@ -152,3 +152,48 @@ def test_pigsty_s_plan_sets_the_safety_margin_of_a_watchdog(tmp_path: Path) -> N
     guarded = read(tmp_path, pigsty("pg_rto: wide, patroni_watchdog_mode: required")).spec
     assert guarded.patroni["watchdog"] == {"safety_margin": 15}
     assert "watchdog" not in read(tmp_path, pigsty("pg_rto: wide")).spec.patroni
+
+
+AUTOBASE_SWITCHES = """\
+all:
+  children:
+    master: {hosts: {db1: }}
+    replica: {hosts: {db2: , db3: }}
+  vars:
+    synchronous_mode: WORD
+    synchronous_mode_strict: WORD
+    patroni_failsafe_mode: WORD
+    patroni_postgresql_use_pg_rewind: WORD
+    patroni_remove_data_directory_on_rewind_failure: WORD
+    patroni_remove_data_directory_on_diverged_timelines: WORD
+    patroni_watchdog_mode: WORD
+    with_haproxy_load_balancing: WORD
+    pgbouncer_install: WORD
+    postgresql_data_checksums: WORD
+    postgresql_parameters: [{option: synchronous_commit, value: WORD}, {option: fsync, value: WORD}]
+    patroni_slots: [{slot: orders, type: logical, plugin: pgoutput, database: shop, failover: WORD}]
+"""
+PIGSTY_SWITCHES = """\
+all:
+  children:
+    pg-shop:
+      hosts: {10.0.0.1: {pg_seq: 1, pg_role: primary}, 10.0.0.2: {pg_seq: 2, pg_role: replica}}
+      vars:
+        pg_cluster: pg-shop
+        patroni_enabled: WORD
+        patroni_watchdog_mode: WORD
+        pg_checksum: WORD
+        haproxy_enabled: WORD
+        pgbouncer_enabled: WORD
+        pg_parameters: {synchronous_commit: WORD, fsync: WORD}
+"""
+
+
+@pytest.mark.parametrize("inventory", [AUTOBASE_SWITCHES, PIGSTY_SWITCHES], ids=["autobase", "pigsty"])
+@pytest.mark.parametrize(
+    ("word", "boolean"), [("yes", "true"), ("On", "true"), ("NO", "false"), ("off", "false")]
+)
+def test_a_word_that_ansible_reads_as_a_boolean_gives_the_same_cluster(tmp_path, inventory, word, boolean):
+    with_word, with_boolean = (read(tmp_path, inventory.replace("WORD", value)) for value in (word, boolean))
+    assert with_word.spec == with_boolean.spec
+    assert warnings(with_word) == warnings(with_boolean)

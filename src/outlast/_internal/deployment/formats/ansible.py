@@ -16,7 +16,7 @@ from typing import Final
 from pydantic import JsonValue, TypeAdapter
 
 from outlast._internal.base.config.document import dotted, kind_of
-from outlast._internal.base.config.formats.base import Path
+from outlast._internal.base.config.formats.base import Path, ReadError
 from outlast._internal.base.config.importers.base import At, Source, shown
 
 HOSTS_MAX: Final = 1000
@@ -27,6 +27,10 @@ _PRIORITY: Final = "ansible_group_priority"
 _SUFFIXES: Final = ("", ".yml", ".yaml", ".json")
 _SECTION: Final = re.compile(r"\s*\[([\w.-]+)(?::(\w+))?\]\s*(?:[#;].*)?")
 _RANGE: Final = re.compile(r"\[(\d{1,9}|[a-z]):(\d{1,9}|[a-z])(?::([1-9]\d{0,8}))?\]")
+_BOOLEANS: Final = {
+    **dict.fromkeys(("yes", "Yes", "YES", "on", "On", "ON"), "true"),
+    **dict.fromkeys(("no", "No", "NO", "off", "Off", "OFF"), "false"),
+}
 _JSON: Final[TypeAdapter[JsonValue]] = TypeAdapter(JsonValue)
 
 
@@ -197,9 +201,27 @@ def is_ini(source: Source) -> bool:
 
 def file_variables(source: Source) -> Variables:
     """Return the top-level entries of a YAML file."""
-    document = source.yaml([])  # Ansible accepts duplicate keys
+    document = replace(source, text=_with_booleans(source.text)).yaml([])  # Ansible accepts duplicate keys
     lines = {path: place.line for path, place in document.places.items()}
     return Variable(dict(document.data), At(source.file, None, ""), lines).mapping()
+
+
+def _with_booleans(text: str) -> str:
+    """Return YAML with true and false in place of words such as ``yes``. Ansible reads YAML 1.1."""
+    # Imported here, because PyYAML is slow to load.
+    from outlast._internal.base.config.formats.yaml_events import yaml_events
+
+    try:
+        events = yaml_events(text)
+    except ReadError:  # the caller's parser reports it
+        return text
+    for event in reversed(events):
+        word = getattr(event, "value", "")
+        if word in _BOOLEANS and not event.style and event.tag is None:
+            end = event.end_mark.index
+            if text.endswith(word, 0, end):
+                text = text[: end - len(word)] + _BOOLEANS[word] + text[end:]
+    return text
 
 
 def read_variables(files: Iterable[FilePath]) -> Variables:
