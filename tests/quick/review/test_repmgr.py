@@ -29,6 +29,11 @@ def items_of(rule):
     return [item for item in review_files(["."]) if item.rule == rule]
 
 
+def test_an_optional_include_must_exist_too():
+    write("repmgr pair", "include_if_exists 'local.conf'")
+    assert {"treats a missing file as an error" in item.summary for item in items_of("syntax")} == {True}
+
+
 def test_fencing_is_never_advised_for_two_nodes():
     write("repmgr pair")
     assert items_of("repmgr-no-fencing") == []

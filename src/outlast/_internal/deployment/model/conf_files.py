@@ -24,7 +24,8 @@ def read_settings(host: StackHost, kind: str, main: str, *later: str) -> FileSet
 
     If an ``include`` names a missing file, that file could set anything. All earlier settings and all absent settings
     are then marked as uncertain. If ``host`` has no name, it is not a real host and its other files are unknown. An
-    unresolved ``include_if_exists`` or ``include_dir`` then has the same effect.
+    unresolved ``include_if_exists`` or ``include_dir`` then has the same effect. So does an ``include_if_exists`` for
+    repmgr, which does not start without the file.
 
     Args:
         kind: ``postgresql``, ``repmgr`` or ``pgpool``.
@@ -33,8 +34,9 @@ def read_settings(host: StackHost, kind: str, main: str, *later: str) -> FileSet
     """
     settings = FileSettings(FileSetting(kind, host.origin_of(main), 1), host=host.name)
     settled: dict[str, FileSetting] = {}
+    required = ("include", "include_if_exists") if kind == "repmgr" else ("include",)
     for origin, line in _lines(host, kind, main, *later):
-        if line.name == "include" or (line.name in INCLUDES and not host.name):
+        if line.name in required or (line.name in INCLUDES and not host.name):
             settings.root = replace(settings.root, is_certain=False)
             settings.entries |= {name: replace(at, is_certain=False) for name, at in settled.items()}
             settled = {}
@@ -67,6 +69,11 @@ def literal_assignments(host: StackHost, kind: str, main: str) -> list[FileSetti
 def unread_includes(host: StackHost, kind: str, main: str) -> list[str]:
     """Return the paths of the included files that are not read, because there are too many."""
     return [path for _, line in _lines(host, kind, main) for path in line.unread]
+
+
+def missing_optional_includes(host: StackHost, kind: str, main: str) -> list[FileSetting]:
+    """Return each ``include_if_exists`` whose file is not among the host's files."""
+    return [at for at in assignments(host, kind, main) if at.key.lower() == "include_if_exists"]
 
 
 def is_whole(host: StackHost, kind: str, main: str) -> bool:

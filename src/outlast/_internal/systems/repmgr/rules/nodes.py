@@ -11,7 +11,7 @@ from typing import Final
 from outlast._internal.deployment.formats.conf_units import as_number
 from outlast._internal.deployment.formats.settings import FileSettings
 from outlast._internal.deployment.formats.unknown import skipping_unknown
-from outlast._internal.deployment.model.conf_files import syntax_errors
+from outlast._internal.deployment.model.conf_files import missing_optional_includes, syntax_errors
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.repmgr import RepmgrNode
 from outlast._internal.review.comparing import misspelt, repeated
@@ -61,6 +61,11 @@ def check_syntax(deployment: Deployment) -> Iterator[Problem]:
                 yield Problem(at, {"reason": f"{reason} (since repmgr 5)"}, is_certain=node.is_since_5)
             else:  # an error such as an unclosed quote, which is a mistake in any repmgr release
                 yield Problem(at, {"reason": reason})
+        if node.is_older_than("5.2"):  # it has no include directives, and only warns of an unknown setting
+            continue
+        for at in missing_optional_includes(service.host, "repmgr", service.config):
+            reason = "repmgr treats a missing file as an error even here, and your files lack this one"
+            yield Problem(at, {"reason": reason}, is_certain=False)
 
 
 @MISSPELT_KEY
