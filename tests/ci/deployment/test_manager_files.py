@@ -11,8 +11,9 @@ from skips import needs, require
 from outlast._internal.base.config.importers.base import Source
 from outlast._internal.deployment.formats.pg_autoctl import read_autoctl_config, with_autoctl_option
 from outlast._internal.deployment.model import pgpool, repmgr
+from outlast._internal.deployment.model.conf_files import missing_optional_includes
 from outlast._internal.deployment.pg_autoctl_values import KEEPER_DEFAULTS
-from outlast._internal.places.as_written.running.rebuilds import online_recovery_script
+from outlast._internal.places.as_written.running.online_recovery import STAND_IN_FUNCTIONS
 
 pytestmark = needs_root
 
@@ -65,6 +66,15 @@ def test_repmgr_has_the_settings_and_the_defaults_of_the_model(tmp_path, lines):
             assert node.number(key) == int(real[key]), key
         else:
             assert node.value(key) == real[key], key
+
+
+@needs("repmgr")
+def test_repmgr_refuses_the_missing_file_of_an_include_if_exists(tmp_path):
+    service = configured(tmp_path, "repmgrd", {"repmgr.conf": f"{REPMGR}include_if_exists 'local.conf'\n"})
+    refusal = run_offline(tmp_path, f"! {AS_NOBODY} repmgr -f /mnt/repmgr.conf --dump-config")
+    assert "skipping configuration file" in refusal
+    assert [at.line for at in missing_optional_includes(service.host, "repmgr", service.config)] == [5]
+    assert not repmgr.RepmgrNode.of(service)["node_id"].is_certain
 
 
 KEEPER = "[pg_autoctl]\nrole = keeper\nmonitor = postgres:///absent\nformation = default\nhostname = db1\n"
@@ -134,18 +144,21 @@ echo '*:*:admin:test' >.pcppass
 chmod 600 .pcppass
 PCPPASSFILE=.pcppass pcp_recovery_node -w -h 127.0.0.1 -U admin -n 1 || true
 mv calls real-calls
-sh -e imitation || true
+psql -q -h /mnt -p 5440 template1 -c 'DROP EXTENSION pgpool_recovery' -f stand-in.sql
+PCPPASSFILE=.pcppass pcp_recovery_node -w -h 127.0.0.1 -U admin -n 1 || true
 """
 
 
 @needs("pgpool")
-def test_pgpool_has_the_settings_of_the_model_and_calls_the_recovery_scripts_as_the_lab_does(tmp_path):
+def test_pgpool_has_the_settings_of_the_model_and_the_stand_in_calls_the_scripts_as_the_extension_does(
+    tmp_path,
+):
     instance = pgpool.PgpoolInstance.of(configured(tmp_path, "pgpool", {"pgpool.conf": PGPOOL}))
     files = {
         "pcp.conf": f"admin:{hashlib.md5(b'test').hexdigest()}\n",
         "first_stage": RECORDER,
         "pgpool_remote_start": f"{RECORDER}exit 1\n",  # Pgpool-II then does not wait for the node
-        "imitation": online_recovery_script(instance, "/mnt/data", source=0, target=1),
+        "stand-in.sql": STAND_IN_FUNCTIONS,
         "recover": RECOVER,
     }
     write_files(tmp_path, files)

@@ -223,8 +223,20 @@ def test_a_job_that_only_the_first_primary_has_is_a_risk(tmp_path):
     assert restores["state"] == "proved" and restores["risks"][0].startswith("After the failover to db")
 
 
-@pytest.mark.parametrize(("user", "state"), [("repl", "proved"), ("nobody", "failed")])
-def test_pgpool_rebuilds_a_node_with_the_users_online_recovery(tmp_path, user, state):
+@pytest.mark.parametrize(
+    ("user", "role", "has_extension", "state", "words"),
+    [
+        ("repl", "SUPERUSER PASSWORD 'example-recovery'", True, "proved", "after pcp_recovery_node"),
+        ("nobody", "SUPERUSER PASSWORD 'example-recovery'", True, "failed", "1st stage"),
+        ("repl", "SUPERUSER PASSWORD 'another'", True, "failed", "cannot log in to template1"),
+        ("repl", "PASSWORD 'example-recovery'", False, "failed", "must be a superuser"),
+        ("repl", "SUPERUSER PASSWORD 'example-recovery'", False, "untested", "only the lab created it"),
+    ],
+    ids=["sound", "script", "login", "rights", "extension"],
+)
+def test_pgpool_rebuilds_a_node_with_the_users_online_recovery(
+    tmp_path, user, role, has_extension, state, words
+):
     files = copy_of(tmp_path, "pgpool")
     copy = f"pg_basebackup -w -d 'host=$7 user={user} application_name=$2' -D $3 -c fast -R"
     scripts = {
@@ -240,14 +252,18 @@ def test_pgpool_rebuilds_a_node_with_the_users_online_recovery(tmp_path, user, s
         first_boot.write(
             "install /etc/pgpool2/first_stage /etc/pgpool2/pgpool_remote_start /var/lib/postgresql/15/main\n"
         )
+        first_boot.write(f'psql -c "CREATE USER recovery {role}"\n')
+        if has_extension:
+            first_boot.write("psql template1 -c 'CREATE EXTENSION pgpool_recovery'\n")
     edit(
         files,
         "db?/etc/pgpool2/pgpool.conf",
         "\nfailover_command",
-        "\nrecovery_1st_stage_command = 'first_stage'\nfailover_command",
+        "\nrecovery_1st_stage_command = 'first_stage'\nrecovery_user = 'recovery'\n"
+        "recovery_password = 'example-recovery'\nfailover_command",
     )
     rebuilt = cells(files, REBUILD)["is rebuilt"]
-    assert rebuilt["state"] == state and "pcp_recovery_node" in rebuilt["reason"], rebuilt
+    assert rebuilt["state"] == state and words in rebuilt["reason"] + rebuilt["cause"], rebuilt
 
 
 def test_a_drill_reseeds_a_node_and_restores_a_base_backup_of_the_users_job(tmp_path):

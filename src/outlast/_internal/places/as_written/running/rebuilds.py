@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from functools import partial
 from pathlib import Path
-from shlex import join, quote
+from shlex import quote
 from typing import Any, Final, Protocol, cast
 
 import psycopg
@@ -28,6 +28,7 @@ from outlast._internal.places.as_written.production.autoctl_scripts import (
 from outlast._internal.places.as_written.production.replica_methods import pgbackrest_methods
 from outlast._internal.places.as_written.running.base_copy import base_copy_of
 from outlast._internal.places.as_written.running.cluster import StackCluster
+from outlast._internal.places.as_written.running.online_recovery import FIRST_STAGE, OnlineRecovery
 from outlast._internal.places.as_written.running.replica_creation import ReplicaCreation
 from outlast._internal.places.as_written.running.scripts import COPY_S, quoted, run_script
 from outlast._internal.postgres.servers.remote_probe import one_line
@@ -38,13 +39,8 @@ pg_ctl stop -s -m immediate -D "$data" 2>/dev/null || true{ERASE_LINKED_DATA}
 [ ! -d "$data" ] || find "$data/" -mindepth 1 -delete
 """
 """Shell code that empties a data directory, with its WAL and tablespaces. The rest of the host stays as it is."""
-_FIRST_STAGE: Final = "recovery_1st_stage_command"
 _UNTESTED_RECOVERY: Final = (
     "pcp_recovery_node is untested, because the primary's data directory lacks the script {}."
-)
-_UNTESTED_LOGIN: Final = (
-    "Outlast ran the scripts itself. pcp_recovery_node also needs a login for recovery_user, and the extension "
-    "pgpool_recovery in template1. Both are untested."
 )
 _OPERATORS_JOB: Final = "(an operator's job here)"
 
@@ -71,8 +67,8 @@ class NodeRebuild:
             return _PatroniRebuild(cluster, stack, node)
         if "pg_autoctl" in units:
             return _KeeperRebuild(cluster, stack, node)
-        if _recovering_pool(cluster, stack, primary):
-            return _OnlineRecovery(cluster, stack, node)
+        if pool := _recovering_pool(cluster, stack, primary):
+            return _PgpoolRebuild(cluster, stack, node, OnlineRecovery(cluster, stack, pool, primary))
         return NodeRebuild(cluster, stack, node)
 
     async def run(self, primary: str) -> None:
@@ -83,7 +79,7 @@ class NodeRebuild:
     async def method(self) -> UsedMethod:
         command = "repmgr standby clone" if "repmgrd" in self._facts["units"] else "pg_basebackup"
         pools = map(PgpoolInstance.as_run, running(self._stack, "pgpool"))
-        script = next(filter(None, (pool.value(_FIRST_STAGE) for pool in pools)), "")
+        script = next(filter(None, (pool.value(FIRST_STAGE) for pool in pools)), "")
         risk = script and _UNTESTED_RECOVERY.format(script)
         return UsedMethod(f"{command} {_OPERATORS_JOB}", BY_OPERATOR, risk)
 
@@ -161,53 +157,28 @@ class _KeeperRebuild(NodeRebuild):
         return UsedMethod(f"pg_autoctl drop node and create postgres {_OPERATORS_JOB}", BY_OPERATOR)
 
 
-class _OnlineRecovery(NodeRebuild):
-    """Runs the user's scripts on the primary, with the arguments that pcp_recovery_node gives them."""
+class _PgpoolRebuild(NodeRebuild):
+    """An operator runs pcp_recovery_node."""
+
+    def __init__(self, cluster: StackCluster, stack: Stack, node: str, recovery: OnlineRecovery) -> None:
+        super().__init__(cluster, stack, node)
+        self._recovery = recovery
 
     async def run(self, primary: str) -> None:
-        pool = _recovering_pool(self._cluster, self._stack, primary)
-        assert pool is not None
-        instance, numbers = PgpoolInstance.as_run(pool), self._cluster.runbook().numbers(pool)
-        data = self._cluster.facts["hosts"][primary]["data"]
-        script = online_recovery_script(instance, data, source=numbers[primary], target=numbers[self._node])
         with operator_log.recording(self._cluster.lab.folder, "rejoin", self._node) as steps:
             await self._stop_and_erase("postgres")
-            await run_script(self._cluster.lab, primary, script, COPY_S)
+            await self._recovery.run(self._node)
             steps.append(f"ran the online recovery on {primary}")
 
     async def method(self) -> UsedMethod:
-        pools = map(PgpoolInstance.as_run, running(self._stack, "pgpool"))
-        is_absolute = any(pool.value(_FIRST_STAGE).startswith("/") for pool in pools)
-        trouble = f"{_FIRST_STAGE} must name a file in the primary's data directory" if is_absolute else ""
-        return UsedMethod(
-            f"your scripts for pcp_recovery_node {_OPERATORS_JOB}",
-            BY_OPERATOR,
-            _UNTESTED_LOGIN,
-            trouble=trouble,
-        )
-
-
-def online_recovery_script(instance: PgpoolInstance, data: str, *, source: int, target: int) -> str:
-    """Return what the extension pgpool_recovery runs on the primary. Source: Pgpool-II's pcp/recovery.c.
-
-    Args:
-        data: The primary's data directory.
-        source: The primary's number among the backends.
-        target: The number of the node to recover.
-    """
-    backends = {backend.number: backend for backend in instance.backends}
-    primary, node = backends[source], backends[target]
-    destination = [node.host, node["backend_data_directory"].text]
-    arguments = [data, *destination, str(primary.port), str(target), str(node.port), primary.host]
-    copy = join([f"{data}/{instance.value(_FIRST_STAGE)}", *arguments])
-    return "\n".join([f"cd {quote(data)}", copy, join([f"{data}/pgpool_remote_start", *destination])])
+        return await self._recovery.method(f"pcp_recovery_node {_OPERATORS_JOB}")
 
 
 def _recovering_pool(cluster: StackCluster, stack: Stack, primary: str) -> HostService | None:
     """Return a Pgpool-II with an online recovery, or None if the user may only have left its script out."""
     data = cluster.path_on_this_machine(primary, Path(cluster.facts["hosts"][primary]["data"]))
     for pool in running(stack, "pgpool"):
-        script = PgpoolInstance.as_run(pool).value(_FIRST_STAGE)
+        script = PgpoolInstance.as_run(pool).value(FIRST_STAGE)
         is_given = script.startswith("/") or os.path.lexists(data / script)
         if script and is_given and primary in cluster.runbook().numbers(pool):
             return pool

@@ -9,13 +9,14 @@ from collections.abc import Collection, Sequence
 from shlex import join, quote
 from typing import TYPE_CHECKING, Final
 
+from outlast._internal.base.errors import ClusterError
 from outlast._internal.deployment.model.pgpool import PgpoolInstance
 from outlast._internal.deployment.services import HostService, running
 from outlast._internal.deployment.stack.first_boot import rebuild_script
 from outlast._internal.lab.interfaces import operator_log
 from outlast._internal.lab.interfaces.wait import wait_for
 from outlast._internal.places.as_written.reading.reader import stack_of
-from outlast._internal.places.as_written.running.scripts import run_script
+from outlast._internal.places.as_written.running.scripts import COPY_S, quoted, run_script, try_script
 
 if TYPE_CHECKING:
     from outlast._internal.places.as_written.running.control import HostControl
@@ -27,6 +28,7 @@ _PCP_FILE: Final = "/etc/pgpool2/pcp.conf"
 PCP_PORT: Final = 9898
 _DOWN: Final = "3"
 """The status of a detached server in the output of pcp_node_info."""
+_SUCCESS: Final = "Command Successful"
 _ROLES: Final = ("primary", "standby")
 
 
@@ -64,6 +66,19 @@ class LabRunbook:
             down = await self._detached_from(pool, nodes)
             changed = [node for node in nodes if (node in down) == on]
             await self._pcp(pool, "pcp_attach_node" if on else "pcp_detach_node", changed)
+
+    async def recover(self, pool: HostService, node: str) -> None:
+        """Run an instance's online recovery of a stopped node. Raises ClusterError."""
+        await self.set_attached([node], on=False)
+
+        async def attached() -> str:
+            return "" if await self._detached_from(pool, [node]) else f"{node} is attached"
+
+        await wait_for(attached, _PCP_S, f"Pgpool-II on {pool.host.name} to detach {node}")
+        script = self._pcp_script(pool, "pcp_recovery_node", [self.numbers(pool)[node]])
+        done = await try_script(self._control.lab, pool.host.name, script, COPY_S + _PCP_S)
+        if _SUCCESS not in done.stdout:  # some releases exit with 0 after an error
+            raise ClusterError(f"Pgpool-II answered: {quoted(self._control.lab, done.stderr + done.stdout)}")
 
     async def role_of(self, pool: HostService, node: str) -> str:
         """Return the role that an instance believes a node to have, or "" if it names none. Raises ClusterError."""
@@ -110,6 +125,11 @@ class LabRunbook:
         numbers = {node: number for node, number in self.numbers(pool).items() if node in nodes}
         if not numbers:
             return {}
+        script = self._pcp_script(pool, command, numbers.values())
+        output = await run_script(self._control.lab, pool.host.name, script, _PCP_S)
+        return dict(zip(numbers, output.splitlines(), strict=False))
+
+    def _pcp_script(self, pool: HostService, command: str, numbers: Collection[int]) -> str:
         instance = PgpoolInstance.as_run(pool)
         port = instance["pcp_port"].number(PCP_PORT)
         argv = [command, "-w", "-U", self._user, "-p", str(port)]
@@ -121,6 +141,5 @@ class LabRunbook:
             lines.append(f"grep -qs ^{self._user}: {path} || printf '\\n{entry}\\n' >> {path}")
         # The default directory of the socket depends on the build.
         lines.append(f"socket=$(grep -om1 '/.*PGSQL.{port}$' /proc/net/unix) || socket=/tmp/")
-        lines += [f'{join(argv)} -h "${{socket%/*}}" -n {number}' for number in numbers.values()]
-        output = await run_script(self._control.lab, pool.host.name, "\n".join(lines), _PCP_S)
-        return dict(zip(numbers, output.splitlines(), strict=False))
+        lines += [f'{join(argv)} -h "${{socket%/*}}" -n {number}' for number in numbers]
+        return "\n".join(lines)

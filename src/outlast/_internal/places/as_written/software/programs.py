@@ -18,7 +18,7 @@ from typing import Final
 import outlast
 from outlast._internal.base.errors import UnavailableError
 from outlast._internal.deployment.formats.settings import FileSetting
-from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
+from outlast._internal.deployment.hosts import FIRST_BOOT, HostFile, Stack, StackHost
 from outlast._internal.deployment.model.keepalived import keepalived_of
 from outlast._internal.deployment.releases import version_number
 from outlast._internal.deployment.services import running, services_of
@@ -186,6 +186,8 @@ def postgres_for(
         raise UnavailableError(
             f"this machine lacks PostgreSQL {version}; run: outlast install postgresql {version}"
         )
+    if any("pgpool_recovery" in host.text(FIRST_BOOT) for host in stack.hosts):
+        extensions = (*extensions, "pgpool_recovery")
     prefer = next(filter(None, (host.versions.get("postgres") for host in stack.hosts)), None)
     postgres = find(
         version,

@@ -1,0 +1,115 @@
+"""Runs Pgpool-II's own pcp_recovery_node, and explains its failures. Source: Pgpool-II's pcp_con/recovery.c."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from outlast._internal.base.errors import ClusterError
+from outlast._internal.deployment.commands import code_of
+from outlast._internal.deployment.hosts import FIRST_BOOT, Stack
+from outlast._internal.deployment.model.pgpool import PgpoolInstance
+from outlast._internal.deployment.services import HostService
+from outlast._internal.lab.interfaces.recovery import UsedMethod
+from outlast._internal.places.as_written.running.cluster import StackCluster
+from outlast._internal.postgres.faults.sql_fault import rows
+from outlast._internal.results.history.coverage import BY_OPERATOR
+
+FIRST_STAGE: Final = "recovery_1st_stage_command"
+STAND_IN_FUNCTIONS: Final = r"""
+CREATE FUNCTION outlast_run_script(VARIADIC words text[]) RETURNS boolean LANGUAGE plpgsql AS $$
+DECLARE command text;
+BEGIN
+    IF NOT current_setting('is_superuser')::boolean THEN
+        RAISE 'only a superuser may run an online recovery';
+    END IF;
+    words[1] := current_setting('data_directory') || '/' || words[1];
+    SELECT string_agg('"' || word || '"', ' ') INTO command FROM unnest(words) AS word;
+    EXECUTE format('COPY (SELECT WHERE false) TO PROGRAM %L', command);
+    RETURN true;
+END $$;
+CREATE FUNCTION pgpool_recovery(text, text, text, text, integer, text, text DEFAULT NULL) RETURNS boolean LANGUAGE sql
+    AS 'SELECT outlast_run_script($1, current_setting(''data_directory''), $2, $3, $4, $5::text, $6, $7)';
+CREATE FUNCTION pgpool_remote_start(text, text) RETURNS boolean LANGUAGE sql
+    AS 'SELECT outlast_run_script(''pgpool_remote_start'', $1, $2)';
+"""
+"""The two functions of the extension pgpool_recovery, for a build of PostgreSQL that lacks it."""
+_HAS_FUNCTION: Final = "SELECT 1 FROM pg_proc WHERE proname = 'pgpool_recovery'"
+_IS_AVAILABLE: Final = "SELECT 1 FROM pg_available_extensions WHERE name = 'pgpool_recovery'"
+_LOGIN_FAILED: Final = ("unable to connect to", "password of recovery_user")
+_SQL_S: Final = 10.0
+
+
+class OnlineRecovery:
+    """One recovery through Pgpool-II, which logs in to the primary and has it run the user's scripts."""
+
+    def __init__(self, cluster: StackCluster, stack: Stack, pool: HostService, primary: str) -> None:
+        self._cluster, self._pool, self._primary = cluster, pool, primary
+        self._instance = PgpoolInstance.as_run(pool)
+        self._database = self._instance.value("recovery_database") or "template1"
+        scripts = [code_of(host.text(FIRST_BOOT)) for host in stack.hosts if host.origin_of(FIRST_BOOT)]
+        self._states_setup = bool(scripts)
+        self._names_extension = any("pgpool_recovery" in script for script in scripts)
+        self._is_extension_unproven = False
+        self._error = ""
+
+    async def run(self, node: str) -> None:
+        """Recover a node whose server has stopped. Raises ClusterError."""
+        await self._supply_functions()
+        try:
+            await self._cluster.runbook().recover(self._pool, node)
+        except ClusterError as error:
+            self._error = error.message
+            raise
+
+    async def _supply_functions(self) -> None:
+        if await self._ask(_HAS_FUNCTION):
+            return
+        is_available = await self._ask(_IS_AVAILABLE)
+        await self._ask("CREATE EXTENSION pgpool_recovery" if is_available else STAND_IN_FUNCTIONS)
+        # A script cannot have created an extension that the lab's PostgreSQL lacks, so take its word.
+        self._is_extension_unproven = bool(is_available) or not self._names_extension
+
+    async def _ask(self, query: str, *values: str) -> list[tuple[object, ...]]:
+        return await rows(
+            self._cluster, self._primary, query, values, timeout_s=_SQL_S, database=self._database
+        )
+
+    async def method(self, description: str) -> UsedMethod:
+        """Return what the recovery has shown. The user's first-boot.sh states which roles and extensions exist."""
+        risk = doubt = ""
+        needed = f"pcp_recovery_node needs the extension pgpool_recovery in {self._database}"
+        if self._is_extension_unproven and self._states_setup:
+            doubt = (
+                f"{needed}, and only the lab created it. If your primary has it, create it in first-boot.sh"
+            )
+        elif not self._states_setup:
+            risk = (
+                f"{needed}, and a superuser as recovery_user. The lab supplied both, so check your primary."
+            )
+        return UsedMethod(
+            description,
+            BY_OPERATOR,
+            risk,
+            trouble=await self._trouble(),
+            doubt=doubt,
+            is_inconclusive=self._has_login_failed and not self._states_setup,
+        )
+
+    @property
+    def _has_login_failed(self) -> bool:
+        return any(words in self._error for words in _LOGIN_FAILED)
+
+    async def _trouble(self) -> str:
+        """Return the cause of a failure as a clause, or "". Pgpool-II reports only the step that failed."""
+        user = self._instance.value("recovery_user") or "nobody"
+        if self._has_login_failed:
+            return (
+                f"Pgpool-II cannot log in to {self._database} on {self._primary} as its recovery_user, {user}"
+            )
+        if self._error and await self._ask(
+            "SELECT 1 FROM pg_roles WHERE rolname = %s AND NOT rolsuper", user
+        ):
+            return f"recovery_user must be a superuser, and {user} is not"
+        if self._instance.value(FIRST_STAGE).startswith("/"):
+            return f"{FIRST_STAGE} must name a file in the primary's data directory"
+        return ""
