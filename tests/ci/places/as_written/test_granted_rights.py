@@ -4,6 +4,7 @@ import shutil
 
 import pytest
 from lab_ssh import EXAMPLE
+from many_entries import edit
 from program import outlast
 from skips import needs
 
@@ -14,6 +15,7 @@ RULE = "postgres ALL=NOPASSWD: /usr/bin/systemctl reload pgbouncer\n"
 RELOAD = PrivilegedCall(
     user="postgres", run_as="root", program="systemctl", arguments="reload pgbouncer", sets_environment=False
 )
+NOTIFY = "    notify /etc/keepalived/notify.sh\n"
 DRILL = """
 workload: {append: {rate: 20/s}}
 timeline:
@@ -58,10 +60,18 @@ def test_a_run_that_needs_a_refused_right_does_not_pass(tmp_path):
     for host, rule in {"db1": RULE.replace("reload", "restart"), "db2": RULE, "db3": RULE}.items():
         (cluster / host / "etc/sudoers.d").mkdir(exist_ok=True)
         (cluster / host / "etc/sudoers.d/postgres").write_text(rule)
+    for host, user in {"db1": "root", "db2": "watcher"}.items():
+        edit(cluster, f"{host}/etc/keepalived/keepalived.conf", "script_user root", f"script_user {user}")
+        edit(
+            cluster, f"{host}/etc/keepalived/keepalived.conf", "    track_script", f"{NOTIFY}    track_script"
+        )
+        (cluster / host / "etc/keepalived/notify.sh").write_text("#!/bin/sh\nsystemctl start pgbouncer\n")
     (tmp_path / "drill.yaml").write_text(DRILL)
     done = outlast("drill", str(tmp_path / "drill.yaml"), "--system", str(cluster), "--json", timeout_s=250)
     assert done.json["verdict"] == "unknown"
     assert {(entry["file"], entry["yours"]) for entry in done.json["differences"] if entry["decisive"]} == {
         ("db1", "a script ran sudo systemctl reload pgbouncer as postgres"),
+        ("db2", "a script ran systemctl start pgbouncer as watcher"),
+        (str(cluster / "db2/etc/keepalived/keepalived.conf"), "this script runs kill as watcher"),
         ("db3", "a script ran systemctl reload haproxy as postgres"),
     }

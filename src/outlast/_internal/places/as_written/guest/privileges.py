@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import pwd
 from collections.abc import Sequence
@@ -13,9 +14,11 @@ from pathlib import Path
 from typing import Final, TypedDict
 
 from outlast._internal.places.as_written.guest.journal import PRIVILEGES, log
-from outlast._internal.places.as_written.guest.processes import Launch
+from outlast._internal.places.as_written.guest.processes import Launch, launch_of
 
 SSH_VARIABLE: Final = "SSH_CONNECTION"
+SCRIPT_USERS: Final = "/etc/outlast/script-users.json"
+"""The file with the user of each of keepalived's commands. It exists only if one of those users is not root."""
 _ARGUMENTS_MAX: Final = 800
 
 
@@ -31,7 +34,10 @@ class PrivilegedCall(TypedDict):
 
 def note(caller: Launch, argv: Sequence[str], run_as: str = "", *, sets_environment: bool = False) -> None:
     """Log a call, unless root or an operator made it."""
-    if not caller.callers or _is_operator(caller) or (user := _user_of(caller.callers[0])) == "root":
+    if not caller.callers or _is_operator(caller):
+        return
+    user = _script_user(caller.callers) or _user_of(caller.callers[0])
+    if user == "root":
         return
     call = PrivilegedCall(
         user=user,
@@ -46,6 +52,30 @@ def note(caller: Launch, argv: Sequence[str], run_as: str = "", *, sets_environm
 def _is_operator(caller: Launch) -> bool:
     """Return whether the call comes straight from a shell that Outlast started, in the place of a person."""
     return not caller.mark and len(caller.callers) <= 2 and SSH_VARIABLE not in caller.env
+
+
+def _script_user(callers: Sequence[int]) -> str:
+    """Return the user of the script of keepalived that makes a call, or "". In a lab, such a script runs as root."""
+    launch = launch_of(callers)
+    has_switched_user = launch is not None and bool(launch.callers)
+    if has_switched_user or not Path(SCRIPT_USERS).exists() or _user_of(callers[0]) != "root":
+        return ""
+    users: dict[str, str] = json.loads(Path(SCRIPT_USERS).read_text())
+    lines = [_command_line(pid) for pid in callers]
+    is_below_keepalived = any(Path(line.partition(" ")[0]).name == "keepalived" for line in lines)
+    if launch and not is_below_keepalived:  # a script's background job has neither
+        return ""
+    for line in reversed(lines):
+        if matching := [command for command in users if command in line]:
+            return users[max(matching, key=len)]
+    # A script that ends with exec has lost its command line, so assume the fewest rights.
+    return next(user for user in users.values() if user != "root") if is_below_keepalived else ""
+
+
+def _command_line(pid: int) -> str:
+    with contextlib.suppress(OSError):
+        return Path(f"/proc/{pid}/cmdline").read_text(errors="replace").replace("\0", " ")
+    return ""
 
 
 def _user_of(pid: int) -> str:

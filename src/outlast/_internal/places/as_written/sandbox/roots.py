@@ -24,10 +24,12 @@ from outlast._internal.deployment.stack.facts import (
 )
 from outlast._internal.deployment.stack.named_directories import STATED_PATH, is_directory_setting
 from outlast._internal.places.as_written.guest.init import SETTINGS, InitSettings
+from outlast._internal.places.as_written.guest.privileges import SCRIPT_USERS
 from outlast._internal.places.as_written.guest.processes import SSH_USER
 from outlast._internal.places.as_written.production.backup_jobs import backup_jobs
 from outlast._internal.places.as_written.production.directories import directories_to_create
 from outlast._internal.places.as_written.production.formation import home_of
+from outlast._internal.places.as_written.production.script_users import keepalived_scripts
 from outlast._internal.places.as_written.production.settings import server_settings
 from outlast._internal.places.as_written.software.programs import locate
 
@@ -106,6 +108,10 @@ def supply_system(host: StackHost, stack: Stack, links: Mapping[str, str]) -> No
         for groups in _USERS.findall(statements(other, unread_too=True))
     }
     named.update(job.user for job in backup_jobs(stack) if not job.doubt)
+    script_users = {script.command_line: script.user for script in keepalived_scripts(host)}
+    if set(script_users.values()) - {"root"}:
+        host.supply(SCRIPT_USERS, json.dumps(script_users))
+    named.update(script.user for other in stack.hosts for script in keepalived_scripts(other))
     users = dict.fromkeys(("root", SSH_USER, "postgres", "nobody", "nogroup", *sorted(named)))
     ids = {name: place and 990 + place for place, name in enumerate(users)}
     homes = {name: f"/home/{name}" for name in users} | {"root": "/root"}
