@@ -28,6 +28,10 @@ SHARED: Final = "/etc/outlast/shared"
 """The file that lists the directories which a host shares with the others, as over NFS."""
 IGNORED_JOBS: Final = "/etc/outlast/ignored-jobs"
 """The file in which ``outlast collect`` lists the scheduled jobs that a host does not run, as ``PATH: REASON``."""
+CONTAINER_START: Final = "/etc/outlast/container.sh"
+"""The script with the command of the container that a lab host stands in for."""
+JOB_WITHOUT_HOST: Final = "no file says which host runs this backup job"
+"""The value of ``LabDifference.yours`` for such a job. It is saved with the hosts, so it must not change."""
 LIVE_SETTINGS: Final = "patroni-live.yml"
 """The name of the file with the output of ``patronictl show-config``.
 
@@ -256,6 +260,10 @@ class Stack:
         if difference not in self.differences:
             self.differences.append(difference)
         return difference
+
+    def leave_out_job(self, file: str, line: int | None = None) -> None:
+        """Record a backup job that no host has. It leaves only the restore untested, so it is not decisive."""
+        self.differ(file, JOB_WITHOUT_HOST, "the lab leaves it out", line=line, decisive=False)
 
     def state(self) -> object:
         """Return a value that equals an earlier one only if the hosts, their files and the settings are unchanged."""

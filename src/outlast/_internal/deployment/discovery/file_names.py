@@ -78,7 +78,7 @@ _USUAL_DIRECTORIES: Final = _set_of(
     "databases node nodes host hosts server servers srv vm primary standby replica master slave backup witness",
     "arbiter site dc zone conf confs config configs configuration cfg settings env etc default d files common",
     "shared systemd system unit units service services sysctl script scripts bin sbin usr local var lib opt main",
-    "data pgdata setup provision autoctl",
+    "data pgdata setup provision autoctl pgbackrest",
 )
 """Generic words in directory names. A directory with such a name does not suggest a separate cluster."""
 

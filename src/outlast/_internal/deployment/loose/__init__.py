@@ -128,8 +128,9 @@ def _place_named(site: LooseSite, host: StackHost, files: Sequence[LooseFile]) -
             site.put(host, real[0], file)
         elif host in site.nodes and repmgrd_script.is_enabled(repmgrd_script.variables_in(file.code)):
             _place_repmgrd_defaults(site, host, file)
-        elif host in site.nodes and file.path.name == "pgbackrest.conf":
-            site.put(host, "/etc/pgbackrest.conf", file)
+    own = [file for file in files if file.path.name == "pgbackrest.conf"]
+    if host in site.nodes and own and not host.matching("*/pgbackrest.conf"):
+        site.put(host, "/etc/pgbackrest.conf", (site.pick(host, own) if own[1:] else None) or own[0])
     done: set[str] = set()
     while waiting := sorted(host.files.keys() - done):
         done.update(waiting)

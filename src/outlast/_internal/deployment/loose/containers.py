@@ -12,6 +12,7 @@ from shlex import join, quote
 from typing import Final
 
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.collect.backup_jobs import takes_backup
 from outlast._internal.deployment.commands import code_of
 from outlast._internal.deployment.compose.compose_files import LoadedProject, load_project
 from outlast._internal.deployment.compose.container import Container
@@ -24,7 +25,13 @@ from outlast._internal.deployment.discovery.compose import with_implied_build
 from outlast._internal.deployment.formats.addresses import ADDRESS, DOCKER_DNS
 from outlast._internal.deployment.formats.units import split
 from outlast._internal.deployment.formats.values import words_of
-from outlast._internal.deployment.hosts import CLIENT, HostFile, PlacementLimitError, StackHost
+from outlast._internal.deployment.hosts import (
+    CLIENT,
+    CONTAINER_START,
+    HostFile,
+    PlacementLimitError,
+    StackHost,
+)
 from outlast._internal.deployment.loose.addressed_project import (
     is_for_one_machine,
     machine_addresses,
@@ -40,7 +47,6 @@ from outlast._internal.deployment.model.pgbouncer import pgbouncer_in
 
 BUILD_STEPS: Final = "the RUN steps of its Dockerfile"
 """The value of ``LabDifference.yours`` for a container whose image has more than the lab's host."""
-_START: Final = "/etc/outlast/container.sh"
 _VARIABLES: Final = "/etc/outlast/container.env"
 _USERS: Final = "/etc/outlast/container.users"
 _PREDICTED: Final = "/etc/outlast/patroni.yml"
@@ -76,6 +82,7 @@ _UNDERSTOOD: Final = re.compile(
 _INTERFERES: Final = re.compile(
     r"keepalived|vip-manager|autoheal|confd|docker\.sock|patronictl|etcdctl|edit-config|(?i:alter system)"
 )
+_BACKUP_IMAGE: Final = re.compile(r"pgbackrest(?![_-]exporter)|barman|wal-g")
 _PORTS: Final = re.compile(r"(?m)^( +)ports:.*(\n\1[ -].*)*")
 """Matches a service's published ports, which no other container uses."""
 _PASSWORD: Final = re.compile(r"(?i)(^|_|PG)(PASS(WORD|WD)?|SECRET|TOKEN)$")
@@ -358,6 +365,8 @@ def _note_left_out(site: LooseSite, member: Classified) -> None:
         line=container.at.line,
         decisive=is_in_path or member.purpose == SERVER or bool(_INTERFERES.search(text)),
     )
+    if member.purpose != SERVER and (takes_backup(text) or _BACKUP_IMAGE.search(container.base_image)):
+        site.stack.leave_out_job(container.at.file, container.at.line)
 
 
 class _ContainerHost:
@@ -466,7 +475,7 @@ class _ContainerHost:
         # Pad the script with blank lines, so that its commands have the same line number as the service in the
         # Compose file. A message about these commands then points at the service.
         padding = "\n" * max(1, (container.at.line or 1) - 1)
-        self.host.files[_START] = HostFile(
+        self.host.files[CONTAINER_START] = HostFile(
             f"#!/bin/sh{padding}{'; '.join(steps)}\n".encode(), container.at.file, is_executable=True
         )
         self.host.supply(_VARIABLES, "".join(f"{name}={quote(value)}\n" for name, value in variables.items()))
@@ -516,7 +525,7 @@ class _ContainerHost:
         if policy and restart == "no" and policy.lower() not in ("no", "none", "never", "false"):
             raise policy.at.error("restart must be no, always, on-failure or unless-stopped")
         unit = f"[Service]\nUser={user}\nEnvironmentFile={_VARIABLES}\n"
-        unit += f"ExecStart={_START} {quote(config)}\nRestart={restart}\nRestartSec=1\nStartLimitBurst=0\n"
+        unit += f"ExecStart={CONTAINER_START} {quote(config)}\nRestart={restart}\nRestartSec=1\nStartLimitBurst=0\n"
         # As in a container, all processes die with the main one.
         unit += "KillMode=mixed\nTimeoutStopSec=10\n"
         self.host.files[f"/etc/systemd/system/{self.program}.service"] = HostFile(

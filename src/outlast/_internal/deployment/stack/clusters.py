@@ -9,6 +9,11 @@ from pathlib import Path
 from shlex import join, quote
 
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.deployment.discovery.backup_files import (
+    candidates_among,
+    candidates_beside,
+    note_backup_files,
+)
 from outlast._internal.deployment.discovery.clusters import find_loose_clusters
 from outlast._internal.deployment.discovery.file_names import is_for_trying_out
 from outlast._internal.deployment.discovery.files import FoundFile
@@ -189,6 +194,16 @@ class UserClusters:
                 file=live[0].path,
                 hint="leave them out, or choose a cluster of Patroni",
             )
+
+    def read_for_lab(self, cluster: UserCluster) -> Stack:
+        """Return a cluster's hosts and files, and record the backup files that no host has. Raises ConfigError."""
+        stack = cluster.read()
+        if cluster.loose:
+            clusters = [own.loose for own in self.clusters if own.loose]
+            note_backup_files(stack, candidates_among(self.listing, cluster.loose, clusters))
+        else:
+            note_backup_files(stack, candidates_beside(self.listing, cluster.origin))
+        return stack
 
     def is_left_out(self, stray: FoundFile) -> bool:
         """Return whether a file that belongs to no cluster can be skipped.
@@ -373,4 +388,5 @@ def place(paths: Sequence[str], cluster: str | None = None) -> Stack:
 
     Raises ConfigError.
     """
-    return find_clusters(paths).chosen(cluster).read()
+    found = find_clusters(paths)
+    return found.read_for_lab(found.chosen(cluster))

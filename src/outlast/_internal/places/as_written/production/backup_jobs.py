@@ -12,7 +12,13 @@ from typing import Final
 from outlast._internal.deployment.collect.backup_jobs import appended_logs, takes_backup
 from outlast._internal.deployment.commands import code_of
 from outlast._internal.deployment.formats.units import Unit, command, enabled_units, load_unit
-from outlast._internal.deployment.hosts import IGNORED_JOBS, Stack, StackHost
+from outlast._internal.deployment.hosts import (
+    CONTAINER_START,
+    IGNORED_JOBS,
+    JOB_WITHOUT_HOST,
+    Stack,
+    StackHost,
+)
 from outlast._internal.deployment.red_hat import red_hat_hosts
 from outlast._internal.deployment.timers import START_COMMANDS, HostTimer, timers_of
 from outlast._internal.places.as_written.production.cron_jobs import CronJob, cron_jobs
@@ -38,6 +44,7 @@ _POSTGRES_DIRECTORY: Final = re.compile(r"(postgres|pgsql)[^:]*/bin")
 _SETS_PATH: Final = re.compile(r"\bPATH=|profile|bashrc|\b(ba)?sh +-\w*l|\bsu +-|\bsudo ")
 _TESTS_DATE: Final = re.compile(r"""(\[|\btest) +"?(\$\(|`)\S*date +['"]?\+""")
 _SLEEPS_LONG: Final = re.compile(r"\bsleep +[^;&|]*(\d{3}|\d[mh]\b)")
+_STARTS_CRON: Final = re.compile(r"(?<![\w.-])crond?(?![\w./-])")
 _CUT_COMMAND: Final = "cron ends a command at the first %, so write \\%"
 
 
@@ -105,8 +112,20 @@ def backup_jobs(stack: Stack) -> list[BackupJob]:
     jobs = []
     for host in stack.hosts:
         own = [job for job in _jobs_of(host, is_debian=host.name not in red_hat) if job.tool]
+        if CONTAINER_START in host.files:
+            own = [replace(job, doubt=job.doubt or _container_doubt(host, job)) for job in own]
         jobs += sorted(own, key=lambda job: (bool(job.doubt), "full" not in job.code.partition("\n")[0]))
     return jobs
+
+
+def jobs_without_host(stack: Stack) -> list[BackupJob]:
+    """Return the jobs among loose files that no host received. Their tool is unknown."""
+    doubt = (
+        "no file says which host runs it. Run 'outlast import FILES --hosts DIRECTORY', and add the job and its "
+        "schedule to its hosts there, as in HOST/etc/cron.d"
+    )
+    left_out = (difference for difference in stack.differences if difference.yours == JOB_WITHOUT_HOST)
+    return [BackupJob("", difference.place, "", "", "", "", doubt=doubt) for difference in left_out]
 
 
 def _jobs_of(host: StackHost, *, is_debian: bool) -> Iterator[BackupJob]:
@@ -116,6 +135,14 @@ def _jobs_of(host: StackHost, *, is_debian: bool) -> Iterator[BackupJob]:
         # A timer without its service may have been meant for one with another name.
         for service in [timer.service] if timer.service else _idle_services(host):
             yield _as_observed(host, timer.path, _of_timer(timer, service))
+
+
+def _container_doubt(host: StackHost, job: BackupJob) -> str:
+    """Return a clause if a container has a job's file, but nothing that would start the job, or ""."""
+    if job.unit:
+        return f"the container {host.name} does not run systemd"
+    starts_cron = _STARTS_CRON.search(with_scripts(host, code_of(host.text(CONTAINER_START))))
+    return "" if starts_cron else f"the command of the container {host.name} does not start cron"
 
 
 def _idle_services(host: StackHost) -> list[Unit]:

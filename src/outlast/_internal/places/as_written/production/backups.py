@@ -20,6 +20,7 @@ from outlast._internal.places.as_written.production.backup_jobs import (
     PGBACKREST,
     BackupJob,
     backup_jobs,
+    jobs_without_host,
     other_tool,
     with_scripts,
 )
@@ -64,13 +65,14 @@ class BackupPlan:
     def of(cls, stack: Stack) -> BackupPlan:
         nodes = [host for host in stack.hosts if host_facts(host)["port"]]
         jobs = backup_jobs(stack)
+        left_out = () if jobs else tuple(jobs_without_host(stack))
         command = archive_command(stack, nodes[0])
         archives = any(ServerParameters.of(node).archives for node in Deployment.of(stack).nodes)
         if not archives or not command or stores_nothing(command):
-            return _without_archive(jobs)
+            return _without_archive([*jobs, *left_out])
         if pgbackrest_command(stack, nodes[0]):
-            return cls(PGBACKREST, tuple(job for job in jobs if job.tool == PGBACKREST))
-        own_jobs = tuple(job for job in jobs if job.tool == BASEBACKUP)
+            return cls(PGBACKREST, tuple(job for job in jobs if job.tool == PGBACKREST) or left_out)
+        own_jobs = tuple(job for job in jobs if job.tool == BASEBACKUP) or left_out
         if tool := other_tool(with_scripts(nodes[0], command)):
             return cls(obstacle=_untestable(tool))
         if jobs and not own_jobs:
@@ -97,7 +99,7 @@ def _untestable(tool: str) -> str:
 def _without_archive(jobs: list[BackupJob]) -> BackupPlan:
     if not jobs:
         return BackupPlan(obstacle="your files show no backup job and no WAL archive", risk=_NO_BACKUP)
-    if jobs[0].tool not in (PGBACKREST, BASEBACKUP):
+    if jobs[0].tool not in (PGBACKREST, BASEBACKUP, ""):
         return BackupPlan(obstacle=_untestable(jobs[0].tool))
     risk = f"No WAL is archived, so a backup by {jobs[0].place} lacks every commit since it was taken."
     return BackupPlan(obstacle="without a WAL archive, no backup can be restored to a chosen time", risk=risk)

@@ -45,6 +45,7 @@ from outlast._internal.places.as_written.production.entry import (
 from outlast._internal.places.as_written.production.formation import complete_formation
 from outlast._internal.places.as_written.production.login_rules import admitted_login
 from outlast._internal.places.as_written.production.rule_settings import rule_settings
+from outlast._internal.places.as_written.production.script_users import note_script_users
 from outlast._internal.places.as_written.reading.arguments import listed_files
 from outlast._internal.places.as_written.reading.known_stacks import KnownStack, recall, remember
 from outlast._internal.places.as_written.sandbox.patroni_files import hold_back
@@ -107,7 +108,7 @@ def read_stack(
     found = find_clusters(paths)
     chosen = found.chosen(cluster)
     with patched(patch or {}).active():
-        stack = chosen.read()
+        stack = found.read_for_lab(chosen)
     if stack.unreadable:
         file, reason = next(iter(stack.unreadable.items()))
         raise ConfigError(f"cannot read the file: {reason}", file=file, hint="repair it, or move it away")
@@ -149,6 +150,7 @@ def read_stack(
     hold_back(stack)
     _supply_watchdogs(stack, patch or {})
     _note_virtual_addresses(stack)
+    note_script_users(stack)
     _note_other_versions(stack)
     observed.note_errors(stack)
     if stack.observed is None:
