@@ -157,6 +157,12 @@ def test_a_slot_without_a_limit_is_a_risk_and_no_failure(tmp_path):
             "failed",
             "cron ends a command at the first %",
         ),
+        ("pg_basebackup -h db1 -U repmgr -Ft -c fast -D /var/tmp/base", "untested", "works only once"),
+        (
+            "pg_basebackup -h db1 -U repmgr -Ft -c fast -D /var/tmp/base && mv /var/tmp/bsae /srv/wal-archive/",
+            "untested",
+            "failed, and left its backup only on db1",
+        ),
     ],
 )
 def test_only_a_job_that_leaves_a_backup_proves_a_restore(tmp_path, command, state, words):
@@ -165,6 +171,24 @@ def test_only_a_job_that_leaves_a_backup_proves_a_restore(tmp_path, command, sta
     restores = cells(files, RESTORE)["a backup restores"]
     assert (restores["state"], restores["is_testable"]) == (state, True), restores
     assert words in " ".join([restores["reason"], *restores["risks"]])
+
+
+def test_a_backup_that_is_named_by_its_day_is_no_risk_after_a_failover(tmp_path):
+    files = copy_of(tmp_path, "patroni")
+    copy = "PGPASSWORD=example-repl pg_basebackup -h 127.0.0.1 -U replicator -Ft -c fast"
+    put(files, "etc/cron.d/base", f"0 1 * * * postgres {copy} -D /srv/wal-archive/base-$(date +\\%F)\n")
+    restores = cells(files, RESTORE)["a backup restores"]
+    assert (restores["state"], restores["risks"]) == ("proved", []), restores
+
+
+def test_a_failure_after_the_backup_and_a_broken_second_job_are_risks(tmp_path):
+    files = with_pgbackrest(tmp_path)
+    daily = "0 1 * * 1-6 postgres pgbackrest --stanza=shop --type=differential backup\n"
+    put(files, "etc/cron.d/backup", f"{PGBACKREST_JOB.strip()} && false\n{daily}")
+    restores = cells(files, RESTORE)["a backup restores"]
+    assert restores["state"] == "proved", restores
+    assert "backup:1 took a backup, and then failed" in restores["risks"][0]
+    assert "backup:2 took no backup" in restores["risks"][0]
 
 
 SOURCING_JOB = "0 1 * * * postgres source /etc/default/backup && pgbackrest --stanza=$STANZA backup\n"

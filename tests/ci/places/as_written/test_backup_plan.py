@@ -10,6 +10,7 @@ from many_entries import edit, spec_of
 
 from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.places.as_written.production.archive import shared_directories, unconfirmed_shares
+from outlast._internal.places.as_written.production.backup_jobs import backup_jobs
 from outlast._internal.places.as_written.production.backups import BackupPlan
 from outlast._internal.places.as_written.production.replica_methods import is_only_restored
 from outlast._internal.places.as_written.reading.reader import stack_of
@@ -160,3 +161,25 @@ def test_of_nodes_that_are_alike_one_is_rebuilt(tmp_path):
     assert steps_of(directory) == ["tour-rebuild-db3"]
     edit(directory, "db1/etc/patroni/patroni.yml", "checkpoint: fast", "checkpoint: quick")
     assert steps_of(directory) == ["tour-rebuild-db3", "tour-rebuild-db1"]
+
+
+@pytest.mark.parametrize(
+    ("method", "job", "is_doubted"),
+    [
+        ("peer", "root pg_basebackup -U postgres -D /srv/b", True),
+        ("peer", "root PGUSER=postgres pg_basebackup -h /var/run/postgresql -D /srv/b", True),
+        ("peer", "root pgbackrest --stanza=shop --pg1-user=postgres backup", True),
+        ("peer", "backup pg_basebackup -D /srv/b", True),
+        ("peer", "postgres pg_basebackup -D /srv/b", False),
+        ("peer", "root sudo -u postgres pg_basebackup -U postgres -D /srv/b", False),
+        ("peer", "root pg_basebackup -h db-vip -U replicator -D /srv/b", False),
+        ("peer", "root . /etc/default/backup; pg_basebackup -U replicator -D /srv/b", False),
+        ("trust", "root pg_basebackup -U postgres -D /srv/b", False),
+    ],
+)
+def test_a_lab_cannot_prove_the_peer_login_of_another_user(tmp_path, method, job, is_doubted):
+    files = {"etc/cron.d/backup": f"@daily {job}\n", "etc/default/backup": "export PGHOST=db-vip\n"}
+    directory = cluster(tmp_path, **files)
+    edit(directory, PATRONI, "\n  pg_hba:", f"\n  pg_hba:\n    - local all,replication all {method}")
+    jobs = backup_jobs(stack_of(spec_of(directory)))
+    assert {"peer authentication" in job.doubt for job in jobs} == {is_doubted}

@@ -205,7 +205,7 @@ def test_a_job_runs_as_in_debians_cron_or_proves_nothing(tmp_path):
     for number in set(range(COUNT)) - doubts.keys():
         assert ours.get(number) == real.get(number), generated(number)
     assert len(doubts) - len(declined) >= COUNT / 3
-    assert len(declined) <= len(real) / 10
+    assert len([number for number in declined if "after each boot" not in doubts[number]]) <= len(real) / 10
     assert not [number for number in declined if "ignores the whole file, because" in doubts[number]]
 
 

@@ -42,6 +42,8 @@ def stack_with(files):
         {**RED_HAT, "/etc/cron.d/job.cron": f"MAILTO=\nexport A=b\n0 1 * * * ann true\n{JOB}x"},
         {**RED_HAT, "/etc/cron.daily/job.sh": SCRIPT},
         TIMED,
+        TIMED | {TIMER: f"[Timer]\nOnBootSec=15min\nOnUnitActiveSec=1d\n{INSTALL}"},
+        TIMED | {SERVICE: f"{BACKUP}User=ann\n", "/etc/passwd": "ann:x:5:5::/:/bin/sh\n"},
         {
             TIMER: "[Timer]\nOnCalendar=daily\n",
             SERVICE: BACKUP,
@@ -97,6 +99,9 @@ def test_a_job_that_its_scheduler_runs_is_not_doubted(files):
         (TIMED | {TIMER: f"[Timer]\nOnCalendar=0 1 * * *\n{INSTALL}"}, f"no valid time at {TIMER}:2"),
         (TIMED | {f"{TIMER}.d/a.conf": "[Timer]\nOnCalendar=\n"}, "no valid time"),
         (TIMED | {TIMER: f"[Timer]\nOnUnitActiveSec=1d\n{INSTALL}"}, "nothing starts the first"),
+        (TIMED | {TIMER: f"[Timer]\nOnBootSec=15min\n{INSTALL}"}, "only once after each boot"),
+        ({CRONTAB: "@reboot postgres pgbackrest backup\n"}, "only once after each boot"),
+        (TIMED | {SERVICE: f"{BACKUP}User=postgress\n"}, "the user postgress exists"),
         (TIMED | {SERVICE: f"{BACKUP}RemainAfterExit=yes\n"}, "starts it only once"),
         (TIMED | {SERVICE: f"{BACKUP}ExecStartPre=/bin/date +%F\n"}, f"%F at {SERVICE}:4"),
         (TIMED | {SERVICE: f"{BACKUP}EnvironmentFile=/etc/job\n"}, "without /etc/job"),

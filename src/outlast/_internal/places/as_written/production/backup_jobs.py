@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import math
 import posixpath
 import re
-from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field, replace
 from pathlib import PurePosixPath
 from typing import Final
 
@@ -21,7 +22,8 @@ from outlast._internal.deployment.hosts import (
 )
 from outlast._internal.deployment.red_hat import red_hat_hosts
 from outlast._internal.deployment.timers import START_COMMANDS, HostTimer, timers_of
-from outlast._internal.places.as_written.production.cron_jobs import CronJob, cron_jobs
+from outlast._internal.places.as_written.production.cron_jobs import CronJob, cron_jobs, has_user
+from outlast._internal.places.as_written.production.job_logins import login_doubt
 
 PGBACKREST: Final = "pgBackRest"
 BASEBACKUP: Final = "pg_basebackup"
@@ -57,6 +59,7 @@ class BackupJob:
         script: The code for bash that runs a job of cron, or "". It may hold secrets.
         unit: The service that a timer starts, or "".
         code: The command, with the scripts that it calls.
+        variables: The environment that its scheduler gives it. It may hold secrets.
         remark: A clause that may explain a failure, or "".
         doubt: Why the user's host may never run the job as a lab would, or "". A lab does not run such a job.
     """
@@ -67,6 +70,7 @@ class BackupJob:
     script: str
     unit: str
     code: str
+    variables: Mapping[str, str] = field(repr=False, compare=False)
     remark: str = ""
     doubt: str = ""
 
@@ -111,7 +115,8 @@ def backup_jobs(stack: Stack) -> list[BackupJob]:
     red_hat = red_hat_hosts(stack.hosts)
     jobs = []
     for host in stack.hosts:
-        own = [job for job in _jobs_of(host, is_debian=host.name not in red_hat) if job.tool]
+        found = _jobs_of(host, is_debian=host.name not in red_hat)
+        own = [_with_login_doubt(stack, host, job) for job in found if job.tool]
         if CONTAINER_START in host.files:
             own = [replace(job, doubt=job.doubt or _container_doubt(host, job)) for job in own]
         jobs += sorted(own, key=lambda job: (bool(job.doubt), "full" not in job.code.partition("\n")[0]))
@@ -134,7 +139,11 @@ def _jobs_of(host: StackHost, *, is_debian: bool) -> Iterator[BackupJob]:
     for timer in timers_of(host):
         # A timer without its service may have been meant for one with another name.
         for service in [timer.service] if timer.service else _idle_services(host):
-            yield _as_observed(host, timer.path, _of_timer(timer, service))
+            yield _as_observed(host, timer.path, _of_timer(timer, service, is_debian=is_debian))
+
+
+def _with_login_doubt(stack: Stack, host: StackHost, job: BackupJob) -> BackupJob:
+    return replace(job, doubt=job.doubt or login_doubt(stack, host, job.user, job.code, job.variables))
 
 
 def _container_doubt(host: StackHost, job: BackupJob) -> str:
@@ -173,7 +182,7 @@ def _of_cron(host: StackHost, job: CronJob) -> BackupJob:
     remark = _CUT_COMMAND if job.stdin else ""
     if job.text.endswith("\r"):
         remark = "the line ends with a carriage return, which cron passes on"
-    return BackupJob(host.name, place, job.user, job.script, "", code, remark, doubt)
+    return BackupJob(host.name, place, job.user, job.script, "", code, job.variables, remark, doubt)
 
 
 def _timing_doubt(text: str) -> str:
@@ -194,7 +203,7 @@ def _log_doubt(host: StackHost, job: CronJob) -> str:
     return ""
 
 
-def _of_timer(timer: HostTimer, service: Unit) -> BackupJob:
+def _of_timer(timer: HostTimer, service: Unit, *, is_debian: bool) -> BackupJob:
     host, variables = timer.host, service.environment(timer.host.text)
     misplaced = [line.value for key, line in service.misplaced if key == "ExecStart"]
     commands = [" ".join(command(line, variables)[1]) for line in (*service.all(*START_COMMANDS), *misplaced)]
@@ -202,11 +211,34 @@ def _of_timer(timer: HostTimer, service: Unit) -> BackupJob:
     doubt = (
         timer.enabling_obstacle()
         or timer.obstacle()
+        or _repetition_doubt(timer)
         or _service_doubt(host, service)
+        or _user_doubt(host, service, is_debian=is_debian)
         or _off_path(host, code, variables.get("PATH", _SYSTEMD_PATH))
     )
     place = host.source(timer.path).file
-    return BackupJob(host.name, place, service.get("User", "root"), "", service.name, code, doubt=doubt)
+    return BackupJob(
+        host.name, place, service.get("User", "root"), "", service.name, code, variables, doubt=doubt
+    )
+
+
+def _repetition_doubt(timer: HostTimer) -> str:
+    if timer.schedule.has_calendar or not math.isinf(timer.schedule.period_s):
+        return ""
+    return f"{timer.unit.name}.timer fires only once after each boot. Add OnCalendar or OnUnitActiveSec"
+
+
+def _user_doubt(host: StackHost, service: Unit, *, is_debian: bool) -> str:
+    """Return a clause if a service needs a user that the host may lack, and that a lab would create, or ""."""
+    user = service.get("User") or "root"
+    if user.isdigit() or service.is_on("DynamicUser"):
+        return ""
+    if has_user(host, user, is_debian=is_debian, apart_from=service.paths):
+        return ""
+    return (
+        f"nothing shows that the user {user} exists, and without it {service.name}.service does not start. "
+        "If your hosts have that user, list it in HOST/etc/passwd"
+    )
 
 
 def _service_doubt(host: StackHost, service: Unit) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import posixpath
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from shlex import quote
 from typing import Final
@@ -109,6 +109,8 @@ def _line_job(host: StackHost, path: str, crontab: Crontab, line: CronLine) -> C
     text = line.text if obstacle or line.command.startswith("-") else line.command
     if not obstacle and text != line.command:
         obstacle = f"line {line.number} does not name a user between the schedule and the command"
+    if not obstacle and line.text.startswith("@reboot"):
+        obstacle = "cron runs it only once after each boot"
     if line.text.endswith(" \\"):
         text = _with_continuation(host.text(path), line.number)
         obstacle = f"line {line.number} ends with a backslash, but cron does not continue it on the next"
@@ -177,7 +179,7 @@ def _script_obstacle(host: StackHost, path: str, *, is_debian: bool) -> str:
 def _user_obstacle(host: StackHost, crontab: Crontab, line: CronLine) -> str:
     """Return a clause if a line depends on a user that the host may lack, or ""."""
     for other in crontab.lines_deciding(line):
-        if not _has_user(host, other.user, is_debian=crontab.is_debian):
+        if not has_user(host, other.user, is_debian=crontab.is_debian):
             ignored = "the whole file" if crontab.is_debian else "that line"
             return (
                 f"nothing shows that the user of line {other.number} exists, and without it cron ignores {ignored}. "
@@ -186,7 +188,8 @@ def _user_obstacle(host: StackHost, crontab: Crontab, line: CronLine) -> str:
     return ""
 
 
-def _has_user(host: StackHost, user: str, *, is_debian: bool) -> bool:
+def has_user(host: StackHost, user: str, *, is_debian: bool, apart_from: Collection[str] = ()) -> bool:
+    """Return whether a host's files show that a user exists. The units in `apart_from` do not count."""
     if user in _USUAL_USERS or (is_debian and user in _DEBIAN_USERS):
         return True
     if COLLECTED_PRESET in host.files:  # `outlast collect` has asked the host
@@ -194,7 +197,8 @@ def _has_user(host: StackHost, user: str, *, is_debian: bool) -> bool:
     name = re.escape(user)
     if re.search(rf"(?m)^{name}:", host.text("/etc/passwd")):
         return True
-    if any(re.search(rf"(?m)^User={name}\s*$", host.text(path)) for path in host.matching("*/systemd/*")):
+    units = (path for path in host.matching("*/systemd/*") if path not in apart_from)
+    if any(re.search(rf"(?m)^User={name}\s*$", host.text(path)) for path in units):
         return True
     settings = "\n".join(map(host.text, host.matching("/etc/pgbackrest*")))
     is_repository_host = bool(re.search(r"(?m)^pg\d+-host\s*=", settings))

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import re
 from abc import ABC, abstractmethod
+from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Final
 
 from outlast._internal.base.errors import ClusterError, UnavailableError
+from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.deployment.hosts import Stack
 from outlast._internal.lab.hosts.base import Completed
 from outlast._internal.lab.interfaces.recovery import UsedMethod
@@ -15,10 +18,12 @@ from outlast._internal.places.as_written.production.backups import BackupPlan
 from outlast._internal.places.as_written.production.pgbackrest import server_service
 from outlast._internal.places.as_written.running.cluster import StackCluster
 from outlast._internal.places.as_written.running.restored_server import ServerEnvironment
-from outlast._internal.places.as_written.running.scripts import quoted, try_script, try_service
+from outlast._internal.places.as_written.running.scripts import COPY_S, quoted, try_script, try_service
+from outlast._internal.postgres.faults.sql_fault import rows
 from outlast._internal.results.history.scripts import NOT_FOUND
 
 BACKUP_S: Final = 180.0
+_OTHER_JOBS_MAX: Final = 3
 TOOL_ERROR: Final = re.compile(r"(?s)(ERROR: \[\d+\]|pg_basebackup: error): .*")
 _LACKED_BY_LAB: Final = re.compile(
     r"not found|No such file or directory|Directory nonexistent|resolve|could not translate|unreachable"
@@ -28,6 +33,19 @@ _BUILTIN_OF_BASH: Final = re.compile(r"(?<=\d: )(source|\[\[|declare|let|pushd|s
 _NO_JOB: Final = (
     "Your files show no job that takes a base backup, so Outlast took one. An archive alone restores nothing."
 )
+
+
+@dataclass(frozen=True, slots=True)
+class JobRun:
+    """One run of a user's job."""
+
+    job: BackupJob
+    done: Completed
+    has_backup: bool
+
+    @property
+    def output(self) -> str:
+        return self.done.stdout + self.done.stderr
 
 
 def _failure_of(job: BackupJob) -> str:
@@ -46,13 +64,12 @@ class BackupTool(ABC):
 
     async def back_up(self, primary: str, kind: str) -> UsedMethod:
         """Run the user's job on each host that has it, until one takes a backup. If none can, use the tool itself."""
-        job, failures = await self._run_jobs(primary) if kind == "full" else (None, [])
-        if job:
-            risk = " ".join(filter(None, [self._storage_risk(), self._idle_job_risk()]))
-            return UsedMethod(f"your job at {job.place}", risk=risk, is_users_job=True)
+        runs = await self._run_jobs(primary) if kind == "full" else []
+        if runs and runs[-1].has_backup:
+            return await self._method_of(runs[-1], primary)
         method = UsedMethod(self.name, label="but no job takes one", risk=_NO_JOB)
         if kind == "full" and self._plan.jobs:
-            method = self._in_place_of(failures, primary)
+            method = self._in_place_of(runs, primary)
         await self._begin(primary)
         await self._take_own(primary, kind)
         if not await self._has_new_backup(primary):
@@ -62,31 +79,72 @@ class BackupTool(ABC):
     async def later_risk(self, primary: str) -> str:
         """Return a sentence if the user's job takes no backup now that there is another primary, or ""."""
         try:
-            job, failures = await self._run_jobs(primary)
+            await self._free_todays_name(primary)
+            runs = await self._run_jobs(primary)
         except (ClusterError, UnavailableError) as error:
             return f"Your backup job could not be tested after the failover to {primary}: {error.message}."
-        if job:
+        if runs[-1].has_backup:
             return ""
-        job, done = failures[0]
-        return (
-            f"After the failover to {primary}, your job at {job.place} took no backup. {self._ending(done)}."
-        )
+        place, ending = runs[0].job.place, self._ending(runs[0])
+        return f"After the failover to {primary}, your job at {place} took no backup. {ending}."
 
-    async def _run_jobs(self, primary: str) -> tuple[BackupJob | None, list[tuple[BackupJob, Completed]]]:
-        """Return the first job that takes a backup, and the results of those before it."""
-        failures: list[tuple[BackupJob, Completed]] = []
+    async def _run_jobs(self, primary: str) -> list[JobRun]:
+        """Run the best job of each host, until one takes a backup."""
+        runs: list[JobRun] = []
         for job in self._first_jobs(primary):
             if job.doubt:
                 continue
-            await self._begin(primary)
-            if job.unit:
-                done = await try_service(self._lab, job.host, job.unit, BACKUP_S)
-            else:
-                done = await try_script(self._lab, job.host, job.script, BACKUP_S, user=job.user)
-            if await self._has_new_backup(primary):
-                return job, failures
-            failures.append((job, done))
-        return None, failures
+            runs.append(await self._run_job(job, primary))
+            if runs[-1].has_backup:
+                break
+        return runs
+
+    async def _run_job(self, job: BackupJob, primary: str) -> JobRun:
+        # The checkpoint that a job asks for may be spread over minutes, unless it has little to write.
+        await rows(self._cluster, primary, "CHECKPOINT", timeout_s=scaled(COPY_S))
+        await self._begin(primary)
+        if job.unit:
+            done = await try_service(self._lab, job.host, job.unit, BACKUP_S)
+        else:
+            done = await try_script(self._lab, job.host, job.script, BACKUP_S, user=job.user)
+        return JobRun(job, done, await self._has_new_backup(primary))
+
+    async def _method_of(self, run: JobRun, primary: str) -> UsedMethod:
+        """Return what a job's backup proves, given how the job ended and what its host runs next."""
+        job, doubt = run.job, ""
+        risks = [self._storage_risk(), self._idle_job_risk()]
+        if run.done.code and self._storage_risk():  # the step that failed may be the one that stores it
+            doubt = (
+                f"your job at {job.place} failed, and left its backup only on {job.host}. {self._ending(run)}"
+            )
+        elif run.done.code:
+            risks.append(f"Your job at {job.place} took a backup, and then failed. {self._ending(run)}.")
+        if not doubt and self._reuses_name():
+            doubt = await self._second_run_doubt(job, primary)
+        others = [other for other in self._plan.jobs if other.host == job.host and other.code != job.code]
+        for other in others[:_OTHER_JOBS_MAX]:
+            risks.append(await self._other_job_risk(other, primary))
+        risk = " ".join(filter(None, risks))
+        return UsedMethod(f"your job at {job.place}", risk=risk, doubt=doubt, is_users_job=True)
+
+    async def _second_run_doubt(self, job: BackupJob, primary: str) -> str:
+        run = await self._run_job(job, primary)
+        if run.has_backup or not run.done.code:
+            return ""
+        return (
+            f"your job at {job.place} works only once, unless something else removes its last backup. "
+            f"Its second run took none. {self._ending(run)}"
+        )
+
+    async def _other_job_risk(self, job: BackupJob, primary: str) -> str:
+        """Run a further job, such as that for differential backups. Return a sentence if it takes none, or ""."""
+        if job.doubt:
+            return f"Your job at {job.place} may take no backup: {job.doubt}."
+        try:
+            run = await self._run_job(job, primary)
+        except (ClusterError, UnavailableError) as error:
+            return f"Your job at {job.place} could not be tested: {error.message}."
+        return "" if run.has_backup else f"Your job at {job.place} took no backup. {self._ending(run)}."
 
     def _first_jobs(self, primary: str = "") -> list[BackupJob]:
         """Return the best job of each host, that of the primary first."""
@@ -100,26 +158,26 @@ class BackupTool(ABC):
                 return f"On {job.host}, your job at {job.place} may take no backup: {job.doubt}."
         return ""
 
-    def _in_place_of(self, failures: list[tuple[BackupJob, Completed]], primary: str) -> UsedMethod:
+    def _in_place_of(self, failures: Sequence[JobRun], primary: str) -> UsedMethod:
         """Return what the tool's own backup proves after these failures. Raises ClusterError if a job is at fault."""
         first = self._first_jobs(primary)[0]
         if first.doubt:  # the jobs of the standbys may be meant to fail
             return UsedMethod(self.name, doubt=f"your job at {first.place} proves nothing: {first.doubt}")
-        for job, done in failures:
-            if error := TOOL_ERROR.search(done.stdout + done.stderr):
-                raise ClusterError(f"{_failure_of(job)}: {quoted(self._lab, error[0])}")
-        job, done = failures[0]
-        if builtin := _BUILTIN_OF_BASH.search(done.stdout + done.stderr):
+        for run in failures:
+            if error := TOOL_ERROR.search(run.output):
+                raise ClusterError(f"{_failure_of(run.job)}: {quoted(self._lab, error[0])}")
+        run = failures[0]
+        if builtin := _BUILTIN_OF_BASH.search(run.output):
             remedy = "Set SHELL=/bin/bash in the crontab, or start the script with #!/bin/bash"
-            raise ClusterError(f"{_failure_of(job)}: sh answered '{builtin[0]}'. {remedy}")
-        if done.code not in (0, NOT_FOUND) and not _LACKED_BY_LAB.search(done.stdout + done.stderr):
-            raise ClusterError(f"{_failure_of(job)}. {self._ending(done)}")
-        doubt = f"your job at {job.place} left no backup that Outlast can find. {self._ending(done)}"
+            raise ClusterError(f"{_failure_of(run.job)}: sh answered '{builtin[0]}'. {remedy}")
+        if run.done.code not in (0, NOT_FOUND) and not _LACKED_BY_LAB.search(run.output):
+            raise ClusterError(f"{_failure_of(run.job)}. {self._ending(run)}")
+        doubt = f"your job at {run.job.place} left no backup that Outlast can find. {self._ending(run)}"
         return UsedMethod(self.name, doubt=doubt)
 
-    def _ending(self, done: Completed) -> str:
-        output = quoted(self._lab, done.stdout + done.stderr).rstrip(".")
-        return f"It exited with status {done.code}, and printed{f': {output}' if output else ' nothing'}"
+    def _ending(self, run: JobRun) -> str:
+        output = quoted(self._lab, run.output).rstrip(".")
+        return f"It exited with status {run.done.code}, and printed{f': {output}' if output else ' nothing'}"
 
     async def environment(self, node: str) -> ServerEnvironment:
         """Return the environment in which a server that is restored in a node's place reads the archive."""
@@ -129,6 +187,13 @@ class BackupTool(ABC):
     def _storage_risk(self) -> str:
         """Return a sentence if the last backup would be lost with a node, or ""."""
         return ""
+
+    def _reuses_name(self) -> bool:
+        """Return whether the job's next backup may get the name of its last one."""
+        return False
+
+    async def _free_todays_name(self, primary: str) -> None:  # noqa: B027
+        """Remove the last backup if it is named by the date, so that the job can run as on the next day."""
 
     @abstractmethod
     async def _begin(self, primary: str) -> None:

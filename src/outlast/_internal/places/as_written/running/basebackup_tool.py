@@ -38,6 +38,7 @@ done
 """
 """Shell code that lists the new backups. One that was piped into a file has any name, but starts with its label."""
 _NAMED_BY_TOOL: Final = re.compile(r"backup_label|base\.tar(\..*)?")
+_READS_CLOCK: Final = re.compile(r"\bdate\b|%\(|strftime|datetime|EPOCHSECONDS")
 _UNPACK: Final = """
 if [ -f "$backup" ]; then tar -xf "$backup" -C "$data"
 elif [ -e "$backup/backup_label" ]; then cp -a "$backup/." "$data/"
@@ -77,8 +78,30 @@ class BaseBackupTool(BackupTool):
                     return True
         return False
 
+    def _last_backup(self) -> tuple[str, str]:
+        """Return the host and the path of the last backup. Raises ClusterError if there is none."""
+        record = self._lab.folder / _LAST_BACKUP
+        if not record.exists():
+            raise ClusterError("there is no backup; add the action backup to the drill")
+        keeper, path = json.loads(record.read_text())
+        return keeper, path
+
+    def _reuses_name(self) -> bool:
+        code = "\n".join(" ".join([job.code, *job.variables.values()]) for job in self._plan.jobs)
+        if not _READS_CLOCK.search(code):
+            return True
+        # A script may read the clock only for its log. Its backup then has a path that the script spells out.
+        path = re.sub(rf"^{MOUNTED}/[^/]+", "", self._last_backup()[1])
+        return set(re.findall(r"\w+", path)) <= set(re.findall(r"\w+", " ".join([code, *self._hosts])))
+
+    async def _free_todays_name(self, primary: str) -> None:
+        keeper, path = self._last_backup()
+        host = primary if path.startswith(MOUNTED) else keeper
+        if not self._reuses_name() and host in self._running_hosts():
+            await run_script(self._lab, host, f"rm -rf {quote(path)}")
+
     def _storage_risk(self) -> str:
-        keeper, path = json.loads((self._lab.folder / _LAST_BACKUP).read_text())
+        keeper, path = self._last_backup()
         shared = [
             f"{directory.rstrip('/')}/" for directory in code_of(self._hosts[keeper].text(SHARED)).split()
         ]
@@ -119,10 +142,7 @@ class BaseBackupTool(BackupTool):
             raise InconclusiveError(f"Outlast cannot take a base backup: {error.message}") from error
 
     async def unpack(self, host: str, like: str, instant: str) -> tuple[str, dict[str, str]]:
-        record = self._lab.folder / _LAST_BACKUP
-        if not record.exists():
-            raise ClusterError("there is no backup; add the action backup to the drill")
-        keeper, directory = json.loads(record.read_text())
+        keeper, directory = self._last_backup()
         backup = directory
         if not directory.startswith(MOUNTED):  # an operator would copy it to the new host
             backup = _OWN_BACKUP

@@ -124,7 +124,8 @@ class OwnBackup(MakeBackup):
                 method = await recovery.back_up(injection.targets[0], str(injection.params["type"]))
         except UnavailableError as error:
             raise HostError(error.message) from error
-        result.write_text(f"{method.description} took a backup. {method.risk}".strip(". "))
+        doubt = method.doubt and f", but {method.doubt}"
+        result.write_text(f"{method.description} took a backup{doubt}. {method.risk}".strip(". "))
 
     async def effective(self, cluster: Cluster, injection: Injection) -> Effect:
         result = cluster.lab.folder / str(injection.details["id"])

@@ -71,7 +71,6 @@ class LabRecovery:
         return await tool.back_up(primary, kind)
 
     async def later_backup_risk(self, primary: str) -> str:
-        await self._checkpoint(primary)
         return await self._tool().later_risk(primary)
 
     def _tool(self) -> BackupTool:
