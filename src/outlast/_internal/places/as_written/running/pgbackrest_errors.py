@@ -24,6 +24,8 @@ _LATER_FEATURE: Final = re.compile(
     r"|out of range for 'compress-level-network'"
 )
 """Matches the refusals of what a later release may accept. Source: the history of pgBackRest's config.yaml."""
+_FOREIGN_OPTION: Final = re.compile(r"invalid option '--([\w-]*_|(scope|role|datadir|connstring)=)")
+"""Matches what no release accepts: a name with an underscore, or an option that Patroni adds without no_params."""
 _OF_THE_LAB: Final = re.compile(
     r"unexpected control version|not built with|unable to get address|[Cc]ould not resolve|unreachable|No route to"
     r"|No space left|'/usr/[^']*'.*Read-only file system|command not found|timeout after|timed out"
@@ -48,6 +50,8 @@ def doubt_about(stack: Stack, host: StackHost, error: str, own: str) -> str:
     Args:
         own: The version of pgBackRest in the lab.
     """
+    if _FOREIGN_OPTION.search(error):
+        return ""
     stated = host.versions.get(PGBACKREST, "")
     if _REFUSAL.search(error) and stated and is_older(own, stated):
         return f"the lab's pgBackRest {own} is older than your {stated}, which may accept this"
