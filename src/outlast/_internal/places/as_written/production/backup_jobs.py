@@ -130,7 +130,7 @@ def jobs_without_host(stack: Stack) -> list[BackupJob]:
         "schedule to its hosts there, as in HOST/etc/cron.d"
     )
     left_out = (difference for difference in stack.differences if difference.yours == JOB_WITHOUT_HOST)
-    return [BackupJob("", difference.place, "", "", "", "", doubt=doubt) for difference in left_out]
+    return [BackupJob("", difference.place, "", "", "", "", {}, doubt=doubt) for difference in left_out]
 
 
 def _jobs_of(host: StackHost, *, is_debian: bool) -> Iterator[BackupJob]:
