@@ -39,7 +39,7 @@ standbys:
   - id: nofailover
     reason: it is tagged nofailover, or has a failover_priority of 0
     remedy: Remove the tag nofailover from {node}, or raise failover_priority above 0.
-    risk: A node that may be promoted must be able to carry the primary's load.
+    risk: Leave a delayed standby as it is. A node that may be promoted must be able to carry the primary's load.
     when:
       - {log: patroni, node: subject, at: second-half, match: 'because I am not allowed to promote'}
   - id: watchdog

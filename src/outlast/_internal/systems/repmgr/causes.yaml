@@ -33,7 +33,7 @@ standbys:
   - id: priority
     reason: its priority is {priority}
     remedy: Raise the priority of {node} above 0, and register it again with --force.
-    risk: A node that may be promoted must be able to carry the primary's load.
+    risk: Leave a delayed standby as it is. A node that may be promoted must be able to carry the primary's load.
     when:
       - {log: repmgrd, node: subject, match: "this node's priority is (?P<priority>-?\\d+) so will not be considered"}
   - id: location
