@@ -17,23 +17,23 @@ ExecStart=/bin/sh -c 'sh /judge.sh > /judge.out 2>&1'
 """
 _BOOT = f"""
 mount -t tmpfs tmpfs /run
-mkdir /run/changes /run/scratch /run/root
-mount -t overlay overlay -o lowerdir=/,upperdir=/run/changes,workdir=/run/scratch /run/root
-rm -rf /run/root/{UNITS}
-cp -r "$1/." /run/root
+mkdir /run/changes /run/scratch /run/image
+mount -t overlay overlay -o lowerdir=/,upperdir=/run/changes,workdir=/run/scratch /run/image
+rm -rf /run/image/{UNITS}
+cp -r "$1/." /run/image
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
 cgroup=/sys/fs/cgroup/outlast-systemd-$$
 mkdir $cgroup
 trap 'find $cgroup -depth -type d -exec rmdir {{}} +' EXIT
 (
   echo $BASHPID > $cgroup/cgroup.procs
-  exec timeout -k 5 100 systemd-nspawn --quiet --boot --keep-unit --register=no --directory=/run/root --machine=judge \\
+  exec timeout -k 5 100 systemd-nspawn --quiet --boot --keep-unit --register=no --directory=/run/image --machine=judge \\
     --private-network --resolv-conf=off --timezone=off --link-journal=no --console=pipe --kill-signal=KILL \\
     --capability=CAP_BPF --system-call-filter=bpf \\
     --rlimit="NOFILE=1024:$(ulimit -Hn)" --rlimit=MEMLOCK=65536 --setenv=SYSTEMD_UNIT_PATH=/{UNITS} \\
     -- --unit=judge.service >&2
 )
-cat /run/root/judge.out
+cat /run/image/judge.out
 """
 
 

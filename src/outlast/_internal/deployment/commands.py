@@ -24,6 +24,7 @@ _BUILTINS: Final = re.compile(
     r"|mapfile|popd|pushd|read(only|array)?|return|set|shift|shopt|source|trap|type(set)?|ulimit|umask|unset|wait"
 )
 _INTERPRETER: Final = r"(\S*/)?((ba)?sh|python3?)"
+_READS_SCRIPT: Final = r"(?:(?:\S*/)?(?:(?:ba|da)?sh|python[\d.]*|perl|source)|\.)(?: +-\w+)* +"
 _PREFIXES: Final = re.compile(
     rf"if|then|elif|else|while|until|do|time|exec|nohup|[!{{]|(\S*/)?(sudo|env|timeout)|{_INTERPRETER}|\w+=.*|\d+s?|-\w"
 )
@@ -149,6 +150,12 @@ def remote_program(ssh: ProgramCall) -> str:
         return ""
     user = dict(options).get("-l") or destination.rpartition("@")[0]
     return program if user in ("", "postgres") and re.fullmatch(r"/[\w./+-]+", program) else ""
+
+
+def is_run_directly(path: str, callers: str) -> bool:
+    """Return whether cron, or some code, runs a script without naming its interpreter."""
+    interpreters = re.findall(rf"(?<![\w./-])({_READS_SCRIPT})?{re.escape(path)}(?![\w./-])", callers)
+    return path.startswith("/etc/cron.") or "" in interpreters
 
 
 def invocations(command: str) -> Iterator[ProgramCall]:

@@ -68,6 +68,7 @@ class HostFile:
         origin: The file's path on this machine, or "" if the lab supplied it.
         is_read: False if it is a user's file that no service is known to read.
         original: The user's content, if this copy was rewritten for its host. Later edits for a lab do not set it.
+        lacks_execute_bit: Whether it counts as executable only because it is a script or a binary.
     """
 
     content: bytes
@@ -75,6 +76,7 @@ class HostFile:
     is_executable: bool = False
     is_read: bool = True
     original: bytes | None = None
+    lacks_execute_bit: bool = False
 
     def __deepcopy__(self, _memo: object) -> HostFile:
         """Return the file itself. It is immutable, and stacks are copied often."""

@@ -8,6 +8,7 @@ import pytest
 from outlast._internal.deployment.formats.unit_sandbox import hides_watchdog
 from outlast._internal.deployment.formats.units import command, command_line, load_unit
 from outlast._internal.deployment.hosts import HostFile, Stack, StackHost
+from outlast._internal.deployment.stack.directory import read_file
 from outlast._internal.deployment.timers import timers_of
 from outlast._internal.places.as_written.differences.side_services import leave_out_side_services
 from outlast._internal.places.as_written.guest.timers import TIMERS
@@ -178,3 +179,23 @@ def test_a_written_command_is_read_back():
 def test_the_directives_about_devices_hide_the_watchdog(lines, is_hidden):
     unit = load_unit("job", [SERVICE], lambda _path: f"[Service]\n{lines}\n", "db1")
     assert hides_watchdog(unit) == is_hidden
+
+
+@pytest.mark.parametrize(
+    ("files", "mode", "is_doubted"),
+    [
+        ({CRONTAB: "@daily postgres /opt/nightly\n"}, 0o755, False),
+        ({CRONTAB: "@daily postgres /opt/nightly\n"}, 0o644, True),
+        ({CRONTAB: "@daily postgres nice /opt/nightly >/dev/null\n"}, 0o644, True),
+        ({CRONTAB: "@daily postgres /bin/sh /opt/nightly\n"}, 0o644, False),
+        (TIMED | {SERVICE: "[Service]\nType=oneshot\nExecStart=/opt/nightly\n"}, 0o644, True),
+    ],
+)
+def test_a_job_may_run_a_script_directly_only_if_that_is_executable(tmp_path, files, mode, is_doubted):
+    script = tmp_path / "nightly"
+    script.write_text(SCRIPT)
+    script.chmod(mode)
+    stack = stack_with(files)
+    stack.hosts[0].files["/opt/nightly"] = read_file(stack, script, tmp_path)
+    (job,) = backup_jobs(stack)
+    assert ("/opt/nightly is not executable" in job.doubt) == is_doubted

@@ -300,4 +300,11 @@ def _content_of(path: Path, *, for_review: bool) -> HostFile:
     if snapshot := ACTIVE_SNAPSHOT.get():
         content = snapshot.content(str(path)) or content
     # Copied files often lose their mode bits, so every script and binary counts as executable.
-    return HostFile(content, str(path), content.startswith((b"#!", b"\x7fELF")) or os.access(path, os.X_OK))
+    is_program = content.startswith((b"#!", b"\x7fELF"))
+    has_execute_bit = bool(path.stat().st_mode & 0o111)
+    return HostFile(
+        content,
+        str(path),
+        is_program or has_execute_bit,
+        lacks_execute_bit=is_program and not has_execute_bit,
+    )

@@ -6,10 +6,9 @@ import posixpath
 import re
 from collections.abc import Collection, Iterator
 from dataclasses import replace
-from typing import Final
 
 from outlast._internal.base.lab_differences import LabDifference
-from outlast._internal.deployment.commands import code_of
+from outlast._internal.deployment.commands import code_of, is_run_directly
 from outlast._internal.deployment.discovery.file_names import kind_by_name
 from outlast._internal.deployment.services import running, with_units
 from outlast._internal.places.ansible.encrypted import SECRET
@@ -19,8 +18,6 @@ from outlast._internal.places.ansible.messages import difference_at
 from outlast._internal.places.ansible.sealed_run import PlaybookRun
 from outlast._internal.places.ansible.settings import lasting_pause
 from outlast._internal.places.ansible.units import package_changes, program_of, unit_changes
-
-_INTERPRETER: Final = r"(?:(?:\S*/)?(?:(?:ba|da)?sh|python[\d.]*|perl|source)|\.)(?: +-\w+)* +"
 
 
 def leftovers(
@@ -83,12 +80,6 @@ def _may_get_mode(run: PlaybookRun, name: str, path: str) -> bool:
         event.text for event in run.of_kind("command") if event.host == name and "chmod" in event.text
     ]
     return any(part in command for command in commands for part in posixpath.split(path))
-
-
-def is_run_directly(path: str, callers: str) -> bool:
-    """Return whether cron, or some code, runs a script without naming its interpreter."""
-    interpreters = re.findall(rf"(?<![\w./-])({_INTERPRETER})?{re.escape(path)}(?![\w./-])", callers)
-    return path.startswith("/etc/cron.") or "" in interpreters
 
 
 def _removed_programs(run: PlaybookRun) -> Iterator[LabDifference]:

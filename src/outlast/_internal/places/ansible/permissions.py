@@ -12,14 +12,14 @@ from typing import Final, NamedTuple
 
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.deployment.collect.backup_jobs import takes_backup
-from outlast._internal.deployment.commands import code_of
+from outlast._internal.deployment.commands import code_of, is_run_directly
 from outlast._internal.deployment.hosts import StackHost
 from outlast._internal.deployment.services import services_of, with_units
 from outlast._internal.deployment.stack.used_files import with_called_scripts
 from outlast._internal.deployment.timers import timers_of
 from outlast._internal.places.ansible.guest.journal import HOSTS, PlaybookEvent
 from outlast._internal.places.ansible.hosts import RenderedHosts
-from outlast._internal.places.ansible.leftovers import is_run_directly, last_tasks
+from outlast._internal.places.ansible.leftovers import last_tasks
 from outlast._internal.places.ansible.messages import difference_at
 from outlast._internal.places.ansible.sealed_run import PlaybookRun
 from outlast._internal.places.as_written.production.cron_jobs import cron_jobs

@@ -11,7 +11,7 @@ from pathlib import PurePosixPath
 from typing import Final
 
 from outlast._internal.deployment.collect.backup_jobs import appended_logs, takes_backup
-from outlast._internal.deployment.commands import code_of
+from outlast._internal.deployment.commands import code_of, is_run_directly
 from outlast._internal.deployment.formats.units import Unit, command, enabled_units, load_unit
 from outlast._internal.deployment.hosts import (
     CONTAINER_START,
@@ -116,7 +116,7 @@ def backup_jobs(stack: Stack) -> list[BackupJob]:
     jobs = []
     for host in stack.hosts:
         found = _jobs_of(host, is_debian=host.name not in red_hat)
-        own = [_with_login_doubt(stack, host, job) for job in found if job.tool]
+        own = [_with_host_doubts(stack, host, job) for job in found if job.tool]
         if CONTAINER_START in host.files:
             own = [replace(job, doubt=job.doubt or _container_doubt(host, job)) for job in own]
         jobs += sorted(own, key=lambda job: (bool(job.doubt), "full" not in job.code.partition("\n")[0]))
@@ -142,8 +142,20 @@ def _jobs_of(host: StackHost, *, is_debian: bool) -> Iterator[BackupJob]:
             yield _as_observed(host, timer.path, _of_timer(timer, service, is_debian=is_debian))
 
 
-def _with_login_doubt(stack: Stack, host: StackHost, job: BackupJob) -> BackupJob:
-    return replace(job, doubt=job.doubt or login_doubt(stack, host, job.user, job.code, job.variables))
+def _with_host_doubts(stack: Stack, host: StackHost, job: BackupJob) -> BackupJob:
+    doubt = job.doubt or _mode_doubt(host, job) or login_doubt(stack, host, job.user, job.code, job.variables)
+    return replace(job, doubt=doubt)
+
+
+def _mode_doubt(host: StackHost, job: BackupJob) -> str:
+    """Return a clause if a job runs a script that only a lab would take for executable, or ""."""
+    for path, file in sorted(host.files.items()):
+        directory, name = posixpath.split(path)
+        names = [path, name] if directory in _LOCAL_DIRECTORIES else [path]
+        is_called = file.lacks_execute_bit and any(is_run_directly(called, job.code) for called in names)
+        if is_called and not path.startswith("/etc/cron."):  # run-parts skips only its own job
+            return f"{path} is not executable. If it is on your hosts, run chmod +x on {file.origin} too"
+    return ""
 
 
 def _container_doubt(host: StackHost, job: BackupJob) -> str:

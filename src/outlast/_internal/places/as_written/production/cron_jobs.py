@@ -169,7 +169,7 @@ def _script_obstacle(host: StackHost, path: str, *, is_debian: bool) -> str:
     file = host.files[path]
     if is_ignored_script(posixpath.basename(path), is_debian=is_debian):
         return "run-parts skips a file with such a name. Use only letters, digits, - and _"
-    if not file.is_executable:
+    if not file.is_executable or file.lacks_execute_bit:
         return "run-parts skips a file that is not executable"
     if is_debian and not file.content.startswith((b"#!", b"\x7fELF")):
         return "Debian's run-parts cannot run a script that does not start with #!"
