@@ -27,9 +27,9 @@ mkdir $cgroup
 trap 'find $cgroup -depth -type d -exec rmdir {{}} +' EXIT
 (
   echo $BASHPID > $cgroup/cgroup.procs
-  exec timeout -k 5 100 systemd-nspawn --quiet --boot --keep-unit --register=no --directory=/run/image --machine=judge \\
+  exec timeout -k 5 100 systemd-nspawn --quiet --boot --keep-unit --register=no --directory=/run/image \\
     --private-network --resolv-conf=off --timezone=off --link-journal=no --console=pipe --kill-signal=KILL \\
-    --capability=CAP_BPF --system-call-filter=bpf \\
+    --capability=CAP_BPF --system-call-filter=bpf --machine=judge \\
     --rlimit="NOFILE=1024:$(ulimit -Hn)" --rlimit=MEMLOCK=65536 --setenv=SYSTEMD_UNIT_PATH=/{UNITS} \\
     -- --unit=judge.service >&2
 )

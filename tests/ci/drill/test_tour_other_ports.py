@@ -63,7 +63,7 @@ async def test_an_entry_that_flaps_between_the_regular_samples_fails(kind, away_
     cluster = TwelveEntries(kind, is_down_between_samples)
     step = await run_step(cluster, "loss", on="db3", heal=away_s)
     assert [duty.duty for duty in step.duties.values() if duty.state == "failed"] == [
-        duty_of(kind, cluster.names[0])
+        duty_of(kind, cluster.names[0]).label
     ]
 
 
@@ -148,7 +148,7 @@ async def test_an_entry_is_not_proved_without_downtime_in_a_step_that_blocked_th
     cluster = BlocksClients(kind, lambda _at_s: True)
     cluster.after("off db1", is_blocked=True).after("undo off db1", is_blocked=False)
     step = await takeover(cluster)
-    dead, answering = (step.duties[f"cluster {duty_of(kind, name)}"] for name in cluster.names[:2])
+    dead, answering = (step.duties[f"cluster {duty_of(kind, name).label}"] for name in cluster.names[:2])
     assert dead.downtime_s == pytest.approx(
         cluster.times_s["undo off db1"] - cluster.times_s["off db1"], abs=5
     )

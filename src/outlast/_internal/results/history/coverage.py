@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
-from typing import Any, Final, Literal
+from typing import Final, Literal, cast
 
-from outlast._internal.base.documents import value_of
+from outlast._internal.base.documents import Documented
 from outlast._internal.results.history.duties import Duty, DutyKind
 
 DutyState = Literal["proved", "failed", "untested"]
@@ -24,6 +24,8 @@ PROBED_CAUSE: Final = "probed-duty"
 
 _RECOVERY_STEPS: Final = (f"{TOUR}-rebuild-", f"{TOUR}-restore")
 
+_NOT_STORED: Final = cast("DutyKind", None)
+
 BY_OPERATOR: Final = "by an operator"
 NO_BACKUP: Final = "there is no backup to restore"
 FROM_ARCHIVE: Final = "from the archive"
@@ -33,7 +35,7 @@ WHOLE_CLUSTER: Final = "cluster"
 
 
 @dataclass(frozen=True, slots=True)
-class HostDuty:
+class HostDuty(Documented):
     """One cell of the matrix of hosts and duties.
 
     Attributes:
@@ -70,10 +72,17 @@ class HostDuty:
     facts: tuple[str, ...] = ()
     risks: tuple[str, ...] = ()
     _: KW_ONLY
-    kind: DutyKind
+    kind: DutyKind = _NOT_STORED
     subject: str = ""
     evidence: tuple[str, ...] = ()
     is_inconclusive: bool = False
+
+    def __post_init__(self) -> None:
+        """Give its kind to a duty that an earlier release stored with only its label, whichever reader loads it."""
+        if self.kind is _NOT_STORED:
+            duty = Duty.from_label(self.duty)
+            object.__setattr__(self, "kind", duty.kind)
+            object.__setattr__(self, "subject", duty.subject)
 
     @classmethod
     def untested(cls, host: str, duty: Duty, reason: str = "", *, step: str = "") -> HostDuty:
@@ -89,14 +98,6 @@ class HostDuty:
     def inconclusive(cls, host: str, duty: Duty, reason: str) -> HostDuty:
         """Return a duty that was tried, but that the lab cannot decide. It prevents a pass, and is not tried again."""
         return replace(cls.untested(host, duty, reason), is_inconclusive=True)
-
-    @classmethod
-    def from_document(cls, document: Mapping[str, Any]) -> HostDuty:
-        """Read a stored duty. Earlier releases stored only its label."""
-        if "kind" in document:
-            return value_of(cls, document)
-        duty = Duty.from_label(document["duty"])
-        return value_of(cls, document, kind=duty.kind, subject=duty.subject)
 
     def as_proved(self, reason: str, *evidence: str, label: str = "") -> HostDuty:
         """Return this duty as proved. Without evidence it stays untested, because a lack of errors proves nothing."""
