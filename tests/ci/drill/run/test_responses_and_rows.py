@@ -16,7 +16,9 @@ async def test_one_success_without_its_row_is_a_lost_write(run):
     output = Path(report.program.output).read_text().splitlines()
     (number,) = [line.split()[1] for line in output if line.startswith("dropped")]
     assert summarize(report).headline == f"Your program lost 1 acknowledged ID: {number}."
-    assert (report.verdict, report.acked_lost, report.program.unchecked) == ("fail", 1, ())
+    assert (report.verdict, report.acked_lost) == ("fail", 1)
+    # Other tests leave tables in the shared lab, and those have notes of their own.
+    assert [note for note in report.program.unchecked if "responses" in note] == []
 
 
 async def test_a_large_env_file_arrives_and_its_withheld_password_is_stored_nowhere(run, tmp_path):
