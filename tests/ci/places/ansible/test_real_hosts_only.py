@@ -1,5 +1,6 @@
 """A mistake that only real hosts would show is a decisive difference, and its usual correction removes that."""
 
+import pytest
 from playbooks import DEPLOY, PATRONI, TEMPLATE, decisive, differences_by_task, rendered, write_project
 
 TEMPLATE_FILE = "roles/db/templates/patroni.yml.j2"
@@ -105,26 +106,143 @@ def test_a_policy_for_new_clusters_does_not_keep_other_packages_from_starting():
     assert differences_by_task(DEPLOY, tasks).keys() == {tasks[2]}
 
 
-def test_a_firewall_must_open_the_ports_of_the_cluster():
-    tasks = [
-        "- ufw: {rule: allow, port: 5432, src: 192.0.2.0/24}\n",
-        *(on(f"db{number}", "ufw: {state: enabled, policy: deny}") for number in (1, 2, 3)),
-        on("db2", "ufw: {rule: allow, port: '8000:8010', proto: tcp}"),
-        on("db3", "command: ufw allow from 192.0.2.0/24"),
-        on("db4", "firewalld: {service: postgresql, state: enabled}"),
-        on("db5", "firewalld: {port: 8008/tcp, state: enabled}"),
-        DEPLOY,
-    ]
-    closed = "this task sets up a firewall, and no rule opens port 8008"
-    assert decisive_by_line(tasks, hosts=5) == {2: closed, 7: closed}
+def refused_cases(cases, files=None, last=DEPLOY):
+    """Give each case's tasks to a host of its own, and return the decisive differences by case."""
+    tasks, names = [], []
+    for number, (name, own) in enumerate(cases.items(), start=1):
+        tasks += [on(f"db{number}", task) for task in own]
+        names += [name] * len(own)
+    found = decisive_by_line([*tasks, last], files, hosts=len(cases))
+    return {
+        names[line - 1] if line and line <= len(names) else "no task": text for line, text in found.items()
+    }
+
+
+PEERS = "192.0.2.0/24"
+UFW = "ufw: {state: enabled}"
+DROP = "iptables: {chain: INPUT, jump: DROP}"
+ACCEPT = "iptables: {chain: INPUT, protocol: tcp, destination_ports: [5432, 8008], jump: ACCEPT, %s}"
+ZONE = "firewalld: {state: enabled, permanent: true, immediate: true, %s}"
+RELOAD = "command: firewall-cmd --reload"
+LATER = "command: firewall-cmd --permanent --add-service=postgresql --add-port 8008/tcp"
+RICH = ZONE % "rich_rule: 'rule family=ipv4 source address=\"%s\" accept'"
+NFT = (
+    'copy: {dest: /etc/nftables.conf, content: "table inet filter {\\n chain input {\\n'
+    "type filter hook input priority 0; policy drop;\\n ct state invalid drop\\n"
+    'ip saddr %s tcp dport { 5432, 8008 } accept\\n }\\n}"}'
+)
+SAVED = 'copy: {dest: /etc/iptables/rules.v4, content: "*filter\\n:INPUT DROP [0:0]\\n%s\\nCOMMIT\\n"}'
+FIREWALLS = {
+    "ufw": {
+        "open by range": [UFW, f"ufw: {{rule: allow, port: '5000:8010', proto: tcp, src: {PEERS}}}"],
+        "open before a refusal": [f"command: ufw allow from {PEERS}", "command: ufw deny 5432", UFW],
+        "open by insertion": ["command: ufw deny 5432/tcp", f"command: ufw insert 1 allow from {PEERS}", UFW],
+        "a missing port": [UFW, "ufw: {rule: allow, port: 5432}"],
+        "another source": [UFW, "command: ufw allow from 10.0.0.0/8"],
+        "an earlier refusal": ["ufw: {rule: deny, port: 5432}", f"ufw: {{rule: allow, src: {PEERS}}}", UFW],
+        "another protocol": [UFW, "ufw: {rule: allow, port: '5432,8008', proto: udp}"],
+        "an unknown interface": [UFW, "command: ufw allow in on eth1"],
+    },
+    "iptables and nftables": {
+        "open": [ACCEPT % f"source: {PEERS}", DROP],
+        "open by insertion": [DROP, ACCEPT % "action: insert"],
+        "open in a file": [SAVED % f"-A INPUT -j PEERS\\n-A PEERS -s {PEERS} -j ACCEPT"],
+        "open in nftables": [NFT % PEERS],
+        "an earlier refusal": [DROP, ACCEPT % f"source: {PEERS}"],
+        "only old connections": [SAVED % "-A INPUT -m state --state ESTABLISHED -j ACCEPT"],
+        "a negation": [f"command: iptables -A INPUT ! -s {PEERS} -j ACCEPT", DROP],
+        "another source": [NFT % "10.0.0.0/8"],
+    },
+    "firewalld": {
+        "open after a reload": [LATER, RELOAD],
+        "open to trusted hosts": [ZONE % f"zone: trusted, source: {PEERS}"],
+        "open by a rich rule": [RICH % PEERS],
+        "no reload": [LATER],
+        "lost at a reboot": ["firewalld: {port: 5000-9000/tcp, state: enabled}"],
+        "an unused zone": [ZONE % "zone: internal, port: 5000-9000/tcp"],
+        "the peers' zone": [LATER, RELOAD, ZONE % f"zone: internal, source: {PEERS}"],
+        "another source": [RICH % "10.0.0.0/8"],
+    },
+}
+
+
+@pytest.mark.parametrize("cases", FIREWALLS.values(), ids=list(FIREWALLS))
+def test_a_firewall_must_admit_the_other_hosts(cases):
+    assert refused_cases(cases).keys() == {name for name in cases if not name.startswith("open")}
 
 
 def test_a_firewall_must_let_keepalived_hear_its_peers():
     tasks = """\
 - ufw: {state: enabled}
 - ufw: {rule: allow, port: "5432,8008", proto: tcp}
+- {command: ufw allow to 224.0.0.18, when: inventory_hostname == 'db2'}
 - copy: {content: global_defs, dest: /etc/keepalived/keepalived.conf}
 - service: {name: keepalived, state: started}
 """
-    write_project(DEPLOY + tasks)
-    assert decisive(rendered()) == ["this task sets up a firewall, and no rule opens VRRP"]
+    write_project(DEPLOY + tasks, hosts=2)
+    assert decisive(rendered()) == ["this task sets up a firewall that may close VRRP to 192.0.2.12"]
+
+
+def test_postgres_must_be_able_to_use_its_data_directory():
+    data = "file: {path: /data/pg, state: directory, %s}"
+    sound = data % "owner: postgres, mode: '0700'"
+    cases = {
+        "sound": [sound],
+        "corrected": [data % "mode: '0755'", "shell: chown -R postgres /data && chmod go-rx /data/pg"],
+        "left to initdb": ["command: install -d -o postgres /data"],
+        "default mode": [data % "owner: postgres"],
+        "decimal mode": [data % "owner: postgres, mode: 700"],
+        "other owner": [data % "owner: deploy, mode: '0700'"],
+        "closed parent": [sound, "file: {path: /data, owner: etcd}"],
+        "hidden by a mount": [sound, "mount: {path: /data, src: /dev/sdb, fstype: xfs, state: mounted}"],
+        "missing": [],
+    }
+    found = refused_cases(cases, {TEMPLATE_FILE: TEMPLATE.replace("/var/lib/postgresql/data", "/data/pg")})
+    assert found.keys() == {*list(cases)[3:-1], "no task"}
+    assert found["default mode"].endswith("has the mode 0755, so PostgreSQL refuses to start")
+    assert (
+        found["closed parent"] == "/data belongs to etcd and has the mode 0700, so postgres may not enter it"
+    )
+    assert found["no task"] == "no task gives /data/pg to postgres, who may not write to /"
+
+
+def test_a_packages_data_directory_loses_its_mode_once_it_is_deleted():
+    main = "/var/lib/postgresql/15/main"
+    create = f"file: {{path: {main}, state: directory, owner: postgres}}"
+    cases = {
+        "emptied": [f"shell: rm -rf {main}/*", create],
+        "left to initdb": [f"file: {{path: {main}, state: absent}}"],
+        "deleted": [f"file: {{path: {main}, state: absent}}", create],
+        "dropped": ["command: pg_dropcluster --stop 15 main", create],
+    }
+    files = {TEMPLATE_FILE: TEMPLATE.replace("/var/lib/postgresql/data", main)}
+    assert list(refused_cases(cases, files)) == ["deleted", "dropped"]
+
+
+def test_a_service_must_be_able_to_use_the_paths_in_its_settings():
+    logs = "file: {path: /var/log/patroni, state: directory, %s}"
+    key = "copy: {content: key, dest: /etc/ssl/db.key, %s}"
+    sound = logs % "owner: postgres"
+    cases = {
+        "sound": [sound, key % "group: ssl-cert, mode: '0640'"],
+        "by a group": [logs % "group: adm, mode: '0770'", "user: {name: postgres, groups: [adm]}"],
+        "by an ACL": [logs % "mode: '0700'", "command: setfacl -m u:postgres:rwx /var/log/patroni"],
+        "logs of another user": [logs % "owner: syslog"],
+        "key of another user": [sound, key % "owner: etcd, mode: '0600'"],
+        "public key": [sound, key % "owner: postgres"],
+    }
+    settings = "  parameters: {ssl_key_file: /etc/ssl/db.key}\nlog: {dir: /var/log/patroni}\n"
+    assert list(refused_cases(cases, {TEMPLATE_FILE: TEMPLATE + settings})) == list(cases)[3:]
+
+
+def test_the_packages_must_bring_what_the_files_need():
+    cases = {
+        "extras": ["pip: {name: 'patroni[etcd3,psycopg3]'}", "dnf: {name: postgresql15-server}"],
+        "libraries": ["command: pip3 install patroni python-etcd", "dnf: {name: python3-psycopg2}"],
+        "bare": ["pip: {name: patroni==4.0.4}"],
+        "other version": ["dnf: {name: postgresql16-server}"],
+    }
+    assert refused_cases(cases, {TEMPLATE_FILE: f"{TEMPLATE}  bin_dir: /usr/pgsql-15/bin\n"}) == {
+        "bare": "this task installs Patroni without the libraries for etcd3 and psycopg3",
+        "other version": "this task installs PostgreSQL 16, but the files name the programs of 15",
+    }

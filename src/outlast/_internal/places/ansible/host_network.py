@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import json
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain
 from typing import Final
 
 from outlast._internal.base.lab_differences import LabDifference
@@ -12,8 +12,10 @@ from outlast._internal.base.wording import joined
 from outlast._internal.deployment.commands import code_of
 from outlast._internal.deployment.formats import sysctl
 from outlast._internal.deployment.hosts import Stack, StackHost
-from outlast._internal.deployment.services import services_of, with_units
+from outlast._internal.deployment.services import HostService, services_of, with_units
 from outlast._internal.places.ansible.commands import calls_in, operands_of
+from outlast._internal.places.ansible.firewall_rules import Connection
+from outlast._internal.places.ansible.firewalls import active_firewalls
 from outlast._internal.places.ansible.guest.journal import PlaybookEvent
 from outlast._internal.places.ansible.hosts import RenderedHosts
 from outlast._internal.places.ansible.messages import difference_at
@@ -23,35 +25,31 @@ from outlast._internal.places.ansible.units import unit_changes
 
 _AFFECTS_FAILOVER: Final = re.compile(r"net\.ipv[46]\..*(nonlocal_bind|tcp_keepalive|retries|arp_).*")
 _LOADING_UNITS: Final = ("systemd-sysctl", "procps")
-_FIREWALL_MODULES: Final = ("ufw", "firewalld", "iptables")
-_FIREWALL_COMMAND: Final = re.compile(r"\b(ufw|firewall-cmd|iptables|nft) ")
-_FIREWALL_FILE: Final = re.compile(
-    r"/etc/((ufw|firewalld|iptables|nftables)/.+|(sysconfig/)?(ip|nf)tables.*)"
-)
-_CLOSES: Final = re.compile(
-    r"\bufw\b.* enabled?\b|^firewalld? |\bfirewall-cmd .*--add|^:INPUT DROP|policy drop"
-    r"|\biptables\b(?!.*(\d+\.\d+\.\d+|FORWARD|(?i:invalid))).*\b(DROP|REJECT)\b"
-)
-_ALLOWS_BY_DEFAULT: Final = re.compile(r"\bufw\b(?!.*\b(outgoing|routed)\b).* (policy|default) allow\b")
-_ALLOWS: Final = re.compile(r"(?i)\b(allow|accept|trusted)\b")
-_NAMES_PEERS: Final = re.compile(
-    r"\d+\.\d+\.\d+\.\d+|\btrusted\b|(interface\w*| -i|iif\w*| in on) (?!\W?lo\b)"
-)
-_NAMES_PORT: Final = re.compile(r"(?i)port|service|\bapp\b|\bname\b|vrrp|\b112\b|224\.0\.0\.|127\.0\.0\.")
-_PORTS: Final = re.compile(r"(?<![\w./])(\d+)(?:[-:](\d+))?(?![\w.])")
-_SERVICE_NAMES: Final = {5432: "postgres", 2379: "etcd-client", 2380: "etcd-server"}
+_VRRP_GROUP: Final = "224.0.0.18"
+_DATABASE_CLIENTS: Final = ("postgres", "repmgrd", "pgpool")
+_CONSUL_GOSSIP_PORT: Final = 8301
+_CONSUL_SERVER_PORT: Final = 8300
 
 
 def network_differences(run: PlaybookRun, hosts: RenderedHosts) -> list[LabDifference]:
     """Return the decisive differences, one for each task."""
     stack, found = with_units(hosts.stack), list[LabDifference]()
     complete = {host.name: host for host in stack.hosts}
+    refused: dict[str, list[Connection]] = {}
     for name, host in hosts.by_inventory_name.items():
         events = [event for event in run.events if event.host == name]
-        for difference in (*_unloaded_settings(events), *_closed_ports(stack, complete[host.name], events)):
-            if difference not in found:
-                found.append(difference)
-    return found
+        found += _unloaded_settings(events)
+        for firewall in active_firewalls(events):
+            for connection in _connections_to(stack, complete[host.name]):
+                if not firewall.admits(connection):
+                    refused.setdefault(firewall.task, []).append(connection)
+    for task, connections in refused.items():
+        ports = [f"port {port}" if port else "VRRP" for port in sorted({own.port for own in connections})]
+        sources = sorted({connection.source for connection in connections})
+        yours = f"this task sets up a firewall that may close {joined(ports)} to {joined(sources)}"
+        lab = "the lab has no firewall; check the rules' ports, sources, zones and order"
+        found.append(difference_at(task, yours, lab))
+    return list(dict.fromkeys(found))
 
 
 def _unloaded_settings(events: Sequence[PlaybookEvent]) -> Iterator[LabDifference]:
@@ -87,60 +85,61 @@ def _loads(event: PlaybookEvent, name: str, path: str) -> bool:
     return f"/proc/sys/{sysctl.proc_path(name)}" in event.text
 
 
-def _closed_ports(stack: Stack, host: StackHost, events: Sequence[PlaybookEvent]) -> Iterator[LabDifference]:
-    """Yield a difference if the playbook sets up a firewall in which no rule names a port of the cluster."""
-    rules = [(event, rule) for event in events for rule in _firewall_rules(event)]
-    closing = next((event for event, rule in rules if _CLOSES.search(rule)), None)
-    changes = [
-        state for event in events for unit, state in unit_changes(event) if unit in ("firewalld", "ufw")
-    ]
-    is_off = bool(changes) and changes[-1] in ("stopped", "disabled", "masked")
-    if closing is None or is_off or any(_allows_everything(rule) for _, rule in rules):
-        return
-    text = "\n".join(rule for _, rule in rules)
-    closed = [f"port {port}" for port in sorted(_cluster_ports(stack, host)) if not _names_port(text, port)]
-    has_vrrp = any(service.program == "keepalived" for service in services_of(host))
-    if has_vrrp and not re.search(r"(?i)vrrp|\b112\b|224\.0\.0\.", text):
-        closed.append("VRRP")
-    if closed:
-        yours = f"this task sets up a firewall, and no rule opens {joined(closed)}"
-        yield difference_at(closing.task, yours, "the lab has no firewall")
+def _connections_to(stack: Stack, host: StackHost) -> Iterator[Connection]:
+    """Yield the connections that the services of the other hosts make to a host."""
+    own = {service.program: service for service in services_of(host)}
+    for peer in (peer for peer in stack.hosts if peer.name != host.name):
+        for client in (service for service in services_of(peer) if service.program):
+            text = _settings_of(client)
+            if client.program == "patroni" and "patroni" in own:  # a member publishes its addresses
+                text += "".join(re.findall(r"connect_address\W+\S+\s", f"{_settings_of(own['patroni'])}\n"))
+            for address in host.addresses:
+                source = next(
+                    (other.ip for other in peer.addresses if other.ip in address.network), peer.address
+                )
+                names = [
+                    str(address.ip),
+                    *(name for name, ip in stack.names.items() if ip == str(address.ip)),
+                ]
+                yield from (
+                    Connection(str(source), str(address.ip), port) for port in _named_ports(text, names)
+                )
+            yield from (Connection(peer.address, host.address, port) for port in _usual_ports(client, own))
+            if client.program == "pgpool" and "pgpool" in own:
+                yield from _watchdog_connections(peer, own["pgpool"])
+            if client.program == "keepalived" and "keepalived" in own:
+                yield Connection(
+                    peer.address, host.address if "unicast_peer" in text else _VRRP_GROUP, 0, "vrrp"
+                )
 
 
-def _firewall_rules(event: PlaybookEvent) -> list[str]:
-    """Return what a task says to a firewall, with one line for each rule."""
-    if event.kind == "module" and event.names[0] in _FIREWALL_MODULES:
-        arguments = json.loads(event.text)
-        stated = (f"{key} {value}" for key, value in arguments.items() if value and key != "comment")
-        return [" ".join([event.names[0], *stated])]
-    if event.kind == "command":
-        return list(filter(_FIREWALL_COMMAND.search, code_of(event.text).replace("\\\n", " ").splitlines()))
-    if event.kind == "version" and _FIREWALL_FILE.fullmatch(event.path):
-        return code_of(event.text).splitlines()
-    return []
+def _watchdog_connections(peer: StackHost, pgpool: HostService) -> Iterator[Connection]:
+    text = _settings_of(pgpool)
+    if re.search(r"(?im)^\s*use_watchdog\W+(on|true|yes|1)", text):
+        for name, port in re.findall(r"(?m)^\s*(wd|(?:wd_)?heartbeat)_port\d*\W+(\d+)", text):
+            yield Connection(peer.address, pgpool.host.address, int(port), "tcp" if name == "wd" else "udp")
 
 
-def _allows_everything(rule: str) -> bool:
-    """Return whether a rule may let the other hosts reach every port."""
-    is_for_peers = _ALLOWS.search(rule) and _NAMES_PEERS.search(rule) and not _NAMES_PORT.search(rule)
-    return bool(is_for_peers or _ALLOWS_BY_DEFAULT.search(rule))
+def _settings_of(service: HostService) -> str:
+    """Return a service's files and arguments, without the addresses on which it listens."""
+    texts = [code_of(service.host.text(path)) for path in (service.config, *service.more_configs)]
+    text = "\n".join([*texts, *service.argv, ""])
+    return re.sub(r"(?im)^\s*(bind|listen|\w*listen[\w-]*)\b(?!.*connect_address).*", "", text)
 
 
-def _cluster_ports(stack: Stack, host: StackHost) -> set[int]:
-    """Return the ports with which the services' files name a host, and that of a server without a manager."""
-    services = [service for own in stack.hosts for service in services_of(own) if service.program]
-    text = "\n".join(code_of(service.host.text(service.config)) for service in services)
-    text = re.sub(r"(?im)^\s*(bind|listen|\w*listen[\w-]*)\b.*", "", text)
-    names = f"{re.escape(host.address)}|{re.escape(host.name)}"
-    ports = set(map(int, re.findall(rf"(?<![\w.-])(?:{names}):(\d+)\b", text)))
-    for service in services_of(host):
-        if service.program == "postgres":
-            stated = re.findall(r"(?m)^\s*port\s*=\s*'?(\d+)", host.text(service.config))
-            ports.add(int(stated[-1]) if stated else 5432)
-    return ports
+def _named_ports(text: str, names: Sequence[str]) -> set[int]:
+    """Return the ports in ``HOST:PORT``, ZooKeeper's ``HOST:PORT:PORT``, and ``HOST ... port PORT``."""
+    host = rf"(?<![\w.-])(?:{'|'.join(map(re.escape, names))})(?![\w.-])"
+    pairs = re.findall(rf"{host}:(\d+)(?::(\d+))?", text)
+    return {int(port) for port in (*chain(*pairs), *re.findall(rf"{host}.* port[ =](\d+)", text)) if port}
 
 
-def _names_port(rules: str, port: int) -> bool:
-    if port in _SERVICE_NAMES and _SERVICE_NAMES[port] in rules.lower():
-        return True
-    return any(int(first) <= port <= int(last or first) for first, last in _PORTS.findall(rules))
+def _usual_ports(client: HostService, servers: Mapping[str, HostService]) -> Iterator[int]:
+    """Yield the ports of a host's services that a client uses without naming them beside the host."""
+    if client.program in _DATABASE_CLIENTS and (postgres := servers.get("postgres")):
+        stated = re.findall(r"(?m)^\s*port\s*=\s*'?(\d+)", postgres.host.text(postgres.config))
+        yield int(stated[-1]) if stated else 5432
+    if client.program == "consul" and "consul" in servers:
+        yield _CONSUL_GOSSIP_PORT
+        if re.search(r"\bserver\W+true|(?m:^-server$)", _settings_of(servers["consul"])):
+            yield _CONSUL_SERVER_PORT

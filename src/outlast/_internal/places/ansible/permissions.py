@@ -1,79 +1,213 @@
-"""Finds the files that a playbook leaves to root, although another user must read or run them.
+"""Finds the files and directories that a playbook closes to a user who needs them.
 
 All users of a lab's host share one ID, so the lab can use any file.
 """
 
 from __future__ import annotations
 
+import contextlib
 import posixpath
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from pathlib import PurePosixPath
 from typing import Final, NamedTuple
 
+from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.lab_differences import LabDifference
 from outlast._internal.deployment.collect.backup_jobs import takes_backup
 from outlast._internal.deployment.commands import code_of, is_run_directly
+from outlast._internal.deployment.formats.unknown import skipping_unknown
 from outlast._internal.deployment.hosts import StackHost
-from outlast._internal.deployment.services import services_of, with_units
+from outlast._internal.deployment.services import SERVERS, HostService, services_of, with_units
+from outlast._internal.deployment.stack.facts import host_facts
+from outlast._internal.deployment.stack.named_directories import STATED_PATH
 from outlast._internal.deployment.stack.used_files import with_called_scripts
 from outlast._internal.deployment.timers import timers_of
-from outlast._internal.places.ansible.guest.journal import HOSTS, PlaybookEvent
+from outlast._internal.places.ansible.guest.journal import UNKNOWN, PlaybookEvent
 from outlast._internal.places.ansible.hosts import RenderedHosts
-from outlast._internal.places.ansible.leftovers import last_tasks
 from outlast._internal.places.ansible.messages import difference_at
+from outlast._internal.places.ansible.ownership import PACKAGE, HostOwnership, Permissions
 from outlast._internal.places.ansible.sealed_run import PlaybookRun
 from outlast._internal.places.as_written.production.cron_jobs import cron_jobs
 
-_OWNED_BY_PACKAGE: Final = re.compile(
-    r".*/(postgresql|pg_hba|pg_ident|pgbackrest)\.conf|/etc/(pgbouncer|pgpool-II)/[^/]+\.(ini|conf|txt)"
-    r"|/etc/consul\.d/consul\.hcl"
-)
-"""Matches the files that a package gives to a service's user. A task that replaces one keeps that owner."""
-_GRANTS: Final = re.compile(r"\b(chown|chgrp|chmod|setfacl)\b")
 _READ: Final = 0o4
 _RUN: Final = 0o5
+_WRITE: Final = 0o2
+_ENTER: Final = 0o1
+_FILL: Final = 0o3
+_VERBS: Final = {_READ: "read", _RUN: "run", _WRITE: "write", _ENTER: "enter", _FILL: "write to"}
+_WRITTEN_DIRECTORY: Final = re.compile(
+    r"(?i).*(data|wal|log|socket)[-_]?dir(ectory|ectories)?|dir|config_dir|(repo\d*|spool|lock)-path"
+)
+_WRITTEN_FILE: Final = re.compile(r"pgpass|log_?file|pid_?file(_name)?")
+_READ_FILE: Final = re.compile(r"(?i).*(file|cert|key)|include")
+_READ_BESIDE: Final = {
+    "postgres": ("pg_hba.conf", "pg_ident.conf", "conf.d/*.conf"),
+    "pgpool": ("pcp.conf", "pool_hba.conf", "pool_passwd", "pgpool_node_id"),
+}
+"""The files that a program reads from the directory of its configuration."""
+_MADE_BY_SYSTEMD: Final = {
+    "StateDirectory": "/var/lib",
+    "RuntimeDirectory": "/run",
+    "LogsDirectory": "/var/log",
+}
 
 
 class _Need(NamedTuple):
+    """What a user must be allowed to do at a path.
+
+    Attributes:
+        role: ``data`` or ``key`` for PostgreSQL's data directory and private key, whose modes it checks.
+    """
+
     user: str
     path: str
     bits: int
+    role: str = ""
 
 
 def forbidden_files(run: PlaybookRun, hosts: RenderedHosts) -> list[LabDifference]:
-    """Return a decisive difference for each task whose file a service or a backup job may not use."""
-    tasks, found = last_tasks(run), []
+    """Return a decisive difference for each path that a service or a backup job may not use."""
+    found = []
     complete = {host.name: host for host in with_units(hosts.stack).hosts}
-    for name, host in hosts.by_inventory_name.items():
-        for user, path, bits in _needs(complete[host.name], is_debian=run.distribution == "Debian"):
-            is_checked = user != "root" and (name, path) in tasks and (name, path) in run.modes
-            if is_checked and not _may_be_allowed(run, name, host, path, bits):
-                verb, mode = "run" if bits == _RUN else "read", run.modes[name, path]
-                yours = f"{path} belongs to root and has the mode {mode:04o}, so {user} may not {verb} it"
-                lab = f"the lab lets every user {verb} it; give this task 'owner: {user}'"
-                if (difference := difference_at(tasks[name, path], yours, lab)) not in found:
-                    found.append(difference)
-    return found
+    for name, rendered in hosts.by_inventory_name.items():
+        host = complete[rendered.name]
+        services = [service for service in services_of(host) if service.program]
+        data = ""
+        with contextlib.suppress(ConfigError), skipping_unknown:  # the review reports an unreadable file
+            data = host_facts(host)["data"]
+        has_patroni = any(service.program == "patroni" for service in services)
+        events = [event for event in run.events if event.host == name]
+        events += _commands_at_start(host, services, hosts.stack.origin)
+        ownership = HostOwnership(events, "" if has_patroni else data)
+        if not has_patroni and not ownership.at(ownership.resolve(data)):
+            data = ""  # a command that was not run creates it
+        groups: dict[str, list[str]] = {}
+        for unit in (service.unit for service in services):
+            stated = " ".join(unit.all("Group", "SupplementaryGroups"))
+            groups.setdefault(unit.get("User", "root"), []).extend(stated.split())
+        for need in _needs(host, services, data, is_debian=run.distribution == "Debian"):
+            if need.user != "root" and need.path.startswith("/") and UNKNOWN not in need.path:
+                found.append(_refusal(ownership, need, groups.get(need.user, []), hosts.stack.origin))
+    return list(dict.fromkeys(filter(None, found)))
 
 
-def _needs(host: StackHost, *, is_debian: bool) -> Iterator[_Need]:
-    for service in services_of(host):
-        if service.program:
-            user, configs = service.unit.get("User", "root"), (service.config, *service.more_configs)
-            read_by_systemd = [path.lstrip("-") for path in service.unit.all("EnvironmentFile")]
-            yield from (_Need(user, path, _READ) for path in configs if path not in read_by_systemd)
-            yield from _scripts(host, user, "\n".join(code_of(host.text(path)) for path in configs))
-            yield from _scripts(host, user, "\n".join(service.unit.all("ExecStart")))
+def _commands_at_start(host: StackHost, services: Sequence[HostService], origin: str) -> list[PlaybookEvent]:
+    """Return what systemd does to directories before the services start, as commands."""
+    commands = []
+    for path in host.matching("*/tmpfiles.d/*.conf"):
+        for fields in re.findall(r"(?m)^[dD] +(/\S+) +(\d+) +(\w\S*) +(\S+)", host.text(path).expandtabs()):
+            commands.append("install -d {} -m {} -o {} -g {}".format(*fields))
+    for unit in (service.unit for service in services):
+        commands += [command.lstrip("-+!@:") for command in unit.all("ExecStartPre")]
+        for key, parent in _MADE_BY_SYSTEMD.items():
+            for name in " ".join(unit.all(key)).split():
+                commands.append(f"install -d -o {unit.get('User', 'root')} {parent}/{name}")
+    return [PlaybookEvent("command", task=origin, text=command, user="root") for command in commands]
+
+
+def _refusal(
+    ownership: HostOwnership, need: _Need, groups: Sequence[str], origin: str
+) -> LabDifference | None:
+    """Return a difference for the first directory or file on the way to a path that refuses a user."""
+    path = ownership.resolve(need.path)
+    way = [*map(str, reversed(PurePosixPath(path).parents)), path]
+    known = {step: permissions for step in way if (permissions := ownership.at(step))}
+    wanted = dict.fromkeys(known, _ENTER)
+    if path in known:
+        wanted[path] = need.bits
+    elif need.bits & _WRITE:  # the service has to create it
+        wanted[next(reversed(known))] = _FILL
+    for step, bits in wanted.items():
+        own = known[step]
+        is_reported = bits == _RUN and not own.mode & 0o111  # another difference says that nobody can run it
+        if ownership.bits_of(need.user, groups, own) & bits == bits or is_reported:
+            continue
+        if not own.task and bits == _FILL:
+            missing = path if need.bits == _FILL else posixpath.dirname(path)
+            yours = f"no task gives {missing} to {need.user}, who may not write to {step}"
+            return difference_at(origin, yours, "the lab lets every user write there; add a task that does")
+        yours = f"{_described(step, own)}, so {need.user} may not {_VERBS[bits]} it"
+        lab = f"the lab lets every user {_VERBS[bits]} it; give it the owner {need.user} and a mode that allows that"
+        return difference_at(own.task or origin, yours, lab)
+    if path in known and _is_rejected_by_postgres(need, known[path]):
+        mode = "0700" if need.role == "data" else "0600"
+        lab = f"the lab corrects that; give it the owner {need.user} and the mode {mode}"
+        yours = f"{_described(path, known[path])}, so PostgreSQL refuses to start"
+        return difference_at(known[path].task or origin, yours, lab)
+    return None
+
+
+def _described(path: str, permissions: Permissions) -> str:
+    return f"{path} belongs to {permissions.owner} and has the mode {permissions.mode:04o}"
+
+
+def _is_rejected_by_postgres(need: _Need, permissions: Permissions) -> bool:
+    is_own = permissions.owner in (need.user, PACKAGE)
+    if need.role == "data":
+        return not is_own or bool(permissions.mode & 0o027)
+    if need.role == "key" and permissions.owner == "root":
+        return bool(permissions.mode & 0o037)
+    if need.role == "key" and permissions.owner != PACKAGE:
+        return not is_own or bool(permissions.mode & 0o077)
+    return False
+
+
+def _needs(
+    host: StackHost, services: Sequence[HostService], data: str, *, is_debian: bool
+) -> Iterator[_Need]:
+    for service in services:
+        yield from _needs_of_service(service, data)
     jobs = [(job.user, job.text) for job in cron_jobs(host, is_debian=is_debian)]
     for unit in filter(None, (timer.service for timer in timers_of(host))):
         jobs.append((unit.get("User", "root"), "\n".join(unit.all("ExecStart"))))
     for user, command in jobs:
         if takes_backup(with_called_scripts(host, command)):
             yield from _scripts(host, user, command)
-    if not any(service.program == "patroni" for service in services_of(host)):  # Patroni writes its own
+    if not any(service.program == "patroni" for service in services):  # Patroni writes its own
         for path in host.files:
-            if re.fullmatch(r"/var/lib/(postgresql|pgsql)/\.(pg|pcp)pass", path):
+            if re.fullmatch(
+                r"/var/lib/(postgresql|pgsql)/\.((pg|pcp)pass|ssh/(id_\w+|authorized_keys))", path
+            ):
                 yield _Need("postgres", path, _READ)
+
+
+def _needs_of_service(service: HostService, data: str) -> Iterator[_Need]:
+    host, unit = service.host, service.unit
+    user, configs = unit.get("User", "root"), [service.config, *service.more_configs]
+    for name in _READ_BESIDE.get(service.program, ()):
+        configs += host.matching(posixpath.join(posixpath.dirname(service.config), name))
+    read_by_systemd = [path.lstrip("-") for path in unit.all("EnvironmentFile")]
+    yield from (_Need(user, path, _READ) for path in configs if path not in read_by_systemd)
+    text = "\n".join(code_of(host.text(path)) for path in configs)
+    yield from _scripts(host, user, text)
+    yield from _scripts(host, user, "\n".join(unit.all("ExecStart")))
+    variables = [f"{name}={value}" for name, value in unit.environment(host.text).items()]
+    yield from _named_paths(user, "\n".join([text, " ".join(service.argv), *variables]))
+    if service.program not in SERVERS:
+        return
+    yield _Need(user, data, _FILL, "data")
+    for directory in re.findall(r"archive_command.*?(?<![\w:.@/-])(/[\w./-]+)/%f", text):
+        yield _Need(user, directory, _FILL)
+    for path in host.matching("/etc/pgbackrest*.conf") if "pgbackrest" in text else ():
+        yield _Need(user, path, _READ)
+        settings = code_of(host.text(path))
+        for remote in re.findall(r"(repo\d*)-(?:host *=|type *= *(?!posix|cifs)\w)", settings):
+            settings = settings.replace(f"{remote}-path", "")
+        yield from _named_paths(user, settings)
+
+
+def _named_paths(user: str, settings: str) -> Iterator[_Need]:
+    """Yield what a program needs at the paths in its settings, by the settings' names."""
+    for key, path in STATED_PATH.findall(re.sub(r" *= *", "=", settings)):
+        if "%" in path or path.startswith("/dev/") or key == "data_directory":
+            continue
+        if _WRITTEN_DIRECTORY.fullmatch(key):
+            yield _Need(user, path, _FILL)
+        elif _WRITTEN_FILE.fullmatch(key):
+            yield _Need(user, path, _WRITE)
+        elif _READ_FILE.fullmatch(key):
+            yield _Need(user, path, _READ, "key" if key == "ssl_key_file" else "")
 
 
 def _scripts(host: StackHost, user: str, commands: str) -> Iterator[_Need]:
@@ -82,30 +216,3 @@ def _scripts(host: StackHost, user: str, commands: str) -> Iterator[_Need]:
     for path in dict.fromkeys(re.findall(r"/[\w./@+-]+", own)):
         if host.text(path).startswith("#!"):
             yield _Need(user, path, _RUN if is_run_directly(path, own) else _READ)
-
-
-def _has_other_origin(event: PlaybookEvent) -> bool:
-    """Return whether a file is a link, or a clone's copy. Its owner was then set at another path."""
-    return event.kind == "linked" or (event.kind == "wrote" and event.text.startswith(f"{HOSTS}/"))
-
-
-def _may_be_allowed(run: PlaybookRun, name: str, host: StackHost, path: str, bits: int) -> bool:
-    """Return False only if it is certain that no user but root has those permissions."""
-    mode = run.modes[name, path]
-    events = [event for event in run.events if event.host == name]
-    given = {event.text for event in events if event.kind == "given" and event.path == path}
-    if mode & bits == bits or "owner" in given or ("group" in given and mode >> 3 & bits == bits):
-        return True
-    if bits == _RUN and not mode & 0o111:  # another difference says that nobody can run it
-        return True
-    if _OWNED_BY_PACKAGE.fullmatch(path) or any(
-        own.path == path and _has_other_origin(own) for own in events
-    ):
-        return True
-    skipped = [event for event in events if event.kind in ("command", "module")]
-    texts = [f"{event.path} {event.text}" for event in skipped if event.names[:1] == ("acl",)]
-    texts += [f"{event.path} {event.text}" for event in skipped if _GRANTS.search(event.text)]
-    texts += filter(_GRANTS.search, map(host.text, host.matching("*/systemd/system/*")))
-    directory, file = posixpath.split(path)
-    places = [file, directory, posixpath.dirname(directory)]
-    return any(re.search(rf"{re.escape(place)}/?\*?(?![\w./-])", text) for place in places for text in texts)

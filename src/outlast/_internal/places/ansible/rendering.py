@@ -30,6 +30,7 @@ from outlast._internal.places.ansible.installation import find_ansible
 from outlast._internal.places.ansible.leftovers import leftovers
 from outlast._internal.places.ansible.messages import first_error, hint_for_plugin, place_of_error
 from outlast._internal.places.ansible.package_data import leftover_clusters
+from outlast._internal.places.ansible.packages import missing_programs
 from outlast._internal.places.ansible.permissions import forbidden_files
 from outlast._internal.places.ansible.playbook import Playbook
 from outlast._internal.places.ansible.restarts import unread_changes
@@ -92,7 +93,7 @@ def render(playbook: Playbook, progress: Callable[[str], None]) -> RenderedPlayb
     doubts.require_values(playbook)
     hosts.stack.differences += [*doubts.differences(), *unread_changes(run, hosts), *_guesses(run, playbook)]
     hosts.stack.differences += leftovers(run, hosts, doubts.read)
-    for find in (forbidden_files, leftover_clusters, network_differences):
+    for find in (forbidden_files, leftover_clusters, missing_programs, network_differences):
         hosts.stack.differences += find(run, hosts)
     hosts.stack.differences += assume_equal_secrets(run, hosts, doubts.read)
     _require_server(hosts.stack, run)

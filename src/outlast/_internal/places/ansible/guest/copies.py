@@ -70,6 +70,7 @@ class _Copy:
         """The file or the directory in the project."""
         self._remote_paths: tuple[str, ...] = ()
         """The host's own files that the task reads."""
+        self._keeps_modes = False
 
     def template(self) -> Arguments:
         self._origin = self._actions.find("templates", self._src)
@@ -87,6 +88,7 @@ class _Copy:
         return self._actions.run("assemble", self._with_places(**source))
 
     def unarchive(self) -> Arguments:
+        self._keeps_modes = True
         is_remote = self._is_remote() or not is_set(self._arguments, "copy", default=True)
         if UNKNOWN in self.dest or (is_remote and not self._files.locate(self._src).is_file()):
             raise UnavailableSourceError
@@ -102,6 +104,7 @@ class _Copy:
         return self._actions.run("unarchive", arguments)
 
     def synchronize(self) -> Arguments:
+        self._keeps_modes = True
         if UNKNOWN in self.dest or ":" in self._src + self.dest:
             raise UnavailableSourceError
         self._origin = self._actions.find("files", self._src)
@@ -163,11 +166,20 @@ class _Copy:
             self._record_file(path)
             if keeps_existing and path.startswith("/etc/"):
                 files.record("packaged", path)
-        files.record_owners(written, self._arguments)
+        self._record_permissions(written)
         files.touched += [path for path in before if path not in after]
         if not only and self._remote_paths:
             files.record("merged", own, names=self._remote_paths)
         return only or own
+
+    def _record_permissions(self, written: list[str]) -> None:
+        """Record those of the files. An archive and rsync bring modes of their own."""
+        stated = dict(self._arguments)
+        if stated.get("mode") in (None, "push"):
+            stated["mode"] = "preserve" if self._keeps_modes else None
+        if self._keeps_modes and isinstance(stated.get("owner"), bool):  # a switch of synchronize
+            stated.update(owner=None, group=None)
+        self._files.record_permissions(written, stated)
 
     def _record_file(self, path: str) -> None:
         files = self._files

@@ -42,8 +42,8 @@ def edit_file(module: str, arguments: Arguments, files: HostFiles) -> dict[str, 
     else:
         place = files.open_for_edit(path, may_create=is_set(arguments, "create"))
         result = run_module(module, _at(str(place), arguments))
-    below = files.files_below(path) if is_set(arguments, "recurse") else ()
-    files.record_owners([files.full_path(path), *below], arguments)
+    if module != "file" or arguments.get("state") != "absent":
+        files.record_permissions([files.full_path(path)], arguments)
     return {"changed": bool(result.get("changed")), "dest": path, "path": path}
 
 
@@ -92,8 +92,6 @@ def _set_state(path: str, arguments: Arguments, files: HostFiles) -> Arguments:
     """Run the module ``file``."""
     state, place, own = arguments.get("state"), files.locate(path), files.full_path(path)
     stated = _at(str(place), arguments)
-    if any(key in arguments for key in ("owner", "group", "mode")):
-        files.record("permitted", own)
     if state in ("link", "hard"):
         return _link(path, stated, files)
     if state == "absent":

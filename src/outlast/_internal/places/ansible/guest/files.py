@@ -47,7 +47,7 @@ class HostFiles:
         self.touched: list[str] = []
 
     def record(self, kind: EventKind, path: str = "", text: str = "", names: tuple[str, ...] = ()) -> None:
-        record(PlaybookEvent(kind, self.host, self.task, path, text, names))
+        record(PlaybookEvent(kind, self.host, self.task, path, text, names, user=self.account.user))
 
     def record_versions(self) -> None:
         """Record what the task has left in each file, so that Outlast can tell which version a service read."""
@@ -58,12 +58,19 @@ class HostFiles:
             elif place.is_file() and place.stat().st_size <= _VERSION_BYTES_MAX:
                 self.record("version", path, place.read_text(errors="replace"))
 
-    def record_owners(self, paths: Collection[str], arguments: Arguments) -> None:
-        """Record the files that a task gives to a user or a group other than root."""
-        for key in ("owner", "group"):
-            if str(arguments.get(key) or self.account.user) not in ("root", "0"):
-                for path in paths:
-                    self.record("given", path, key)
+    def record_permissions(self, paths: Collection[str], arguments: Arguments) -> None:
+        """Record the owner, the group and the mode that a task states, and a directory that it creates."""
+        owner, group, mode = (arguments.get(key) for key in ("owner", "group", "mode"))
+        flags = ["directory"] if arguments.get("state") == "directory" else []
+        if is_set(arguments, "recurse"):
+            flags.append("recurse")
+        for path in paths:
+            if arguments.get("mode") == "preserve" and self.locate(path).exists():
+                mode = self.locate(path).stat().st_mode
+            stated = (owner, group, f"{mode:o}" if isinstance(mode, int) else mode)
+            names = ["" if value is None else str(value) for value in stated]
+            if flags or any(names):
+                self.record("permitted", path, names=(*names, *flags))
 
     def full_path(self, path: str) -> str:
         """Return a path on the host without ``~`` and the usual links."""

@@ -31,8 +31,7 @@ EventKind = Literal[
     "version",  # text: the file's content after a task
     "merged",  # a directory has got the files of another; names: that one
     "linked",  # names: the link's target
-    "permitted",  # a task sets the owner, the group or the mode
-    "given",  # text: owner or group, if that is not root
+    "permitted",  # names: the owner, the group and the mode, or "" for each; then directory or recurse
     "directory",
     "emptied",  # a task deletes the path, if that task runs
     "removed",  # by a task that is certain to run
@@ -81,7 +80,7 @@ class PlaybookEvent:
         task: The task's file and line.
         path: The host's file that it concerns, or "" if that is not known.
         condition: The unknown value that decides whether a task that was not run would run, or "".
-        user: The account under which such a task would run.
+        user: The account under which the task runs.
     """
 
     kind: EventKind
