@@ -181,6 +181,21 @@ def test_a_backup_that_is_named_by_its_day_is_no_risk_after_a_failover(tmp_path)
     assert (restores["state"], restores["risks"]) == ("proved", []), restores
 
 
+@pytest.mark.parametrize(("days", "state"), [(1, "failed"), (7, "proved")])
+def test_a_job_that_cleans_the_archive_must_keep_the_wal_of_a_weekly_backup(tmp_path, days, state):
+    files = copy_of(tmp_path, "patroni")
+    copy = "PGPASSWORD=example-repl pg_basebackup -h 127.0.0.1 -U replicator -Ft -c fast"
+    backup = f"0 1 * * 0 postgres {copy} -D /var/tmp/base-$(date +\\%F)\n"
+    put(
+        files,
+        "etc/cron.d/base",
+        f"{backup}0 3 * * * postgres find /srv/wal-archive/ -mtime +{days} -delete\n",
+    )
+    restores = cells(files, RESTORE)["a backup restores"]
+    assert restores["state"] == state, restores
+    assert ("base:2 deletes from the WAL archive" in restores["cause"]) == (state == "failed")
+
+
 def test_a_failure_after_the_backup_and_a_broken_second_job_are_risks(tmp_path):
     files = with_pgbackrest(tmp_path)
     daily = "0 1 * * 1-6 postgres pgbackrest --stanza=shop --type=differential backup\n"

@@ -1,6 +1,7 @@
 """The user's files decide how a lab takes their backups, and which nodes it rebuilds."""
 
 import shutil
+from datetime import timedelta
 
 import pytest
 from benchmarks.detection import CORPUS
@@ -10,6 +11,7 @@ from many_entries import edit, spec_of
 
 from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.places.as_written.production.archive import shared_directories, unconfirmed_shares
+from outlast._internal.places.as_written.production.archive_cleanups import archive_cleanups
 from outlast._internal.places.as_written.production.backup_jobs import backup_jobs
 from outlast._internal.places.as_written.production.backups import BackupPlan
 from outlast._internal.places.as_written.production.replica_methods import is_only_restored
@@ -183,3 +185,51 @@ def test_a_lab_cannot_prove_the_peer_login_of_another_user(tmp_path, method, job
     edit(directory, PATRONI, "\n  pg_hba:", f"\n  pg_hba:\n    - local all,replication all {method}")
     jobs = backup_jobs(stack_of(spec_of(directory)))
     assert {"peer authentication" in job.doubt for job in jobs} == {is_doubted}
+
+
+def with_cleanup(tmp_path, backups, cleanup):
+    lines = [f"{schedule} postgres pg_basebackup -D /srv/base" for schedule in backups]
+    files = {"etc/outlast/shared": "/srv/wal\n", "etc/cron.d/jobs": "\n".join([*lines, cleanup, ""])}
+    return stack_of(spec_of(cluster(tmp_path, COPY, **files)))
+
+
+@pytest.mark.parametrize(
+    ("command", "is_cleanup"),
+    [
+        ("find /srv/wal/ -mtime +1 -delete", True),
+        ("find /srv -type f -mtime +1 | xargs rm -f", True),
+        ("cd /srv/wal && rm -f 0*", True),
+        ("pg_archivecleanup $DIRECTORY $OLDEST", True),
+        ("find /srv/wal-logs /var/log/postgresql -mtime +1 -delete", False),
+        ("du -s /srv/wal", False),
+    ],
+)
+def test_a_job_that_deletes_from_the_archive_is_found(tmp_path, command, is_cleanup):
+    stack = with_cleanup(tmp_path, ["@daily"], f"@daily postgres {command}")
+    assert len(archive_cleanups(stack)) == (3 if is_cleanup else 0)
+
+
+@pytest.mark.parametrize(
+    ("backups", "schedule", "test", "hours"),
+    [
+        (["0 1 * * 0"], "0 3 * * *", "-mtime +1", 6 * 24 + 2),
+        (["0 1 * * 7"], "0 3 * * sun", "-mtime +1", 2),
+        (["0 1 * * 0", "0 1 * * 1-6"], "0 3 * * *", "-mtime +1", 2),
+        (["0 1 1 * 0"], "0 3 * * *", "-mtime +1", 6 * 24 + 2),
+        (["@daily"], "@hourly", "-mmin +60", 23),
+        (["@monthly"], "@daily", "-mtime +7", 30 * 24),
+        (["@weekly"], "@daily", "-mtime +1 ! -newer /srv/base", 0),
+    ],
+)
+def test_a_cleanup_meets_the_oldest_backup_that_the_schedules_allow(tmp_path, backups, schedule, test, hours):
+    stack = with_cleanup(tmp_path, backups, f"{schedule} postgres find /srv/wal {test} -delete")
+    assert archive_cleanups(stack)[0].backup_age(backup_jobs(stack)) == timedelta(hours=hours)
+
+
+@pytest.mark.parametrize(
+    ("test", "is_doubted"), [("-ctime +1", True), ("-ctime +7", False), ("-mtime +1", False)]
+)
+def test_a_cleanup_by_change_time_is_doubted_if_it_may_delete_too_soon(tmp_path, test, is_doubted):
+    stack = with_cleanup(tmp_path, ["@weekly"], f"@daily postgres find /srv/wal {test} -delete")
+    cleanup = archive_cleanups(stack)[0]
+    assert bool(cleanup.change_time_doubt(cleanup.backup_age(backup_jobs(stack)))) == is_doubted

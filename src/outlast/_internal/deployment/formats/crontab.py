@@ -11,7 +11,16 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Final, NamedTuple
 
-_WORDS: Final = ("reboot", "yearly", "annually", "monthly", "weekly", "daily", "midnight", "hourly")
+_SHORTHANDS: Final = {
+    "@reboot": "",
+    "@yearly": "0 0 1 1 *",
+    "@annually": "0 0 1 1 *",
+    "@monthly": "0 0 1 * *",
+    "@weekly": "0 0 * * 0",
+    "@daily": "0 0 * * *",
+    "@midnight": "0 0 * * *",
+    "@hourly": "0 * * * *",
+}
 _MONTHS: Final = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
 _DAYS_IN_MONTH: Final = (31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31)
 _DEBIAN_BYTES_MAX: Final = 998
@@ -57,6 +66,7 @@ class CronLine:
         variables: The assignments that precede the line.
         error: Why cron rejects the line, as a clause, or "".
         doubt: Why cron may never run the line although it accepts it, as a clause, or "".
+        calendar: Its schedule, as expressions for systemd's ``OnCalendar``.
     """
 
     number: int
@@ -67,6 +77,7 @@ class CronLine:
     stdin: str = ""
     error: str = ""
     doubt: str = ""
+    calendar: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -154,6 +165,7 @@ def _job(line: CronLine, owner: str, *, is_debian: bool) -> CronLine:
     _refuse_other_text(text)
     schedule, rest = _first_words(text, 1 if text.startswith("@") else len(_FIELDS))
     doubt = _schedule_doubt(schedule, is_debian=is_debian)
+    calendar = () if doubt else _calendar(schedule, is_debian=is_debian)
     user = owner
     if not owner:
         user, blank, rest = re.split(r"([ \t]|$)", rest, maxsplit=1)
@@ -170,7 +182,7 @@ def _job(line: CronLine, owner: str, *, is_debian: bool) -> CronLine:
     if not is_debian and rest.lstrip(" \t").startswith("-"):
         doubt = "not every version of cronie takes an option before the command"
     command, stdin = _command_and_input(rest.lstrip(" \t"), is_debian=is_debian)
-    return replace(line, user=user, command=command, stdin=stdin, doubt=doubt)
+    return replace(line, user=user, command=command, stdin=stdin, doubt=doubt, calendar=calendar)
 
 
 def _size(text: str) -> int:
@@ -198,7 +210,7 @@ def _first_words(text: str, count: int) -> tuple[list[str], str]:
 def _schedule_doubt(schedule: list[str], *, is_debian: bool) -> str:
     """Return a clause if a schedule may never come, or "". Raises _BadLineError."""
     if schedule[0].startswith("@"):
-        if schedule[0][1:] not in _WORDS:
+        if schedule[0] not in _SHORTHANDS:
             raise _BadLineError("starts with an unknown word after @")
         return ""
     if not is_debian and "~" in "".join(schedule):
@@ -210,6 +222,26 @@ def _schedule_doubt(schedule: list[str], *, is_debian: bool) -> str:
     needs_both = schedule[2].startswith("*") or schedule[4].startswith("*")
     has_date = (has_day and bool(weekdays)) if needs_both else (has_day or bool(weekdays))
     return "" if minutes and hours and months and has_date else "its schedule matches no time"
+
+
+def _calendar(schedule: list[str], *, is_debian: bool) -> tuple[str, ...]:
+    """Translate a valid schedule into expressions for ``OnCalendar``."""
+    if schedule[0] in _SHORTHANDS:
+        schedule = _SHORTHANDS[schedule[0]].split()
+    if not schedule:
+        return ()
+    *numbers, weekdays = (
+        sorted(_values(text, field, is_debian=is_debian))
+        for text, field in zip(schedule, _FIELDS, strict=True)
+    )
+    minutes, hours, days, months = (",".join(map(str, values)) for values in numbers)
+    names = ",".join(_FIELDS[-1].words[weekday % 7] for weekday in weekdays)
+    time = f"{hours}:{minutes}"
+    if schedule[2].startswith("*") or schedule[4].startswith("*"):
+        return (f"{names} *-{months}-{days} {time}",)
+    by_day = (f"*-{months}-{days} {time}",) if days else ()
+    by_weekday = (f"{names} *-{months}-* {time}",) if names else ()
+    return by_day + by_weekday
 
 
 def _values(text: str, field: _Field, *, is_debian: bool) -> set[int]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 import re
+from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from itertools import pairwise
@@ -101,6 +102,16 @@ def times_in_hour(expression: str) -> set[int] | None:
     if not is_every_hour or now.year not in fields.years:
         return set()
     return {60 * minute + second for minute in fields.minutes for second in fields.seconds}
+
+
+def next_time(expressions: Iterable[str], after: datetime) -> datetime | None:
+    """Return when the first of some calendar expressions next elapses, or None if none does."""
+    from oncalendar import TzIterator  # most clusters have no timer
+
+    valid = (expression for expression in expressions if times_in_hour(expression) is not None)
+    return min(
+        filter(None, (next(TzIterator(expression, after), None) for expression in valid)), default=None
+    )
 
 
 def _has_overlong_step(expression: str) -> bool:

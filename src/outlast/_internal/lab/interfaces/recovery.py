@@ -124,7 +124,7 @@ class Recovery(Protocol):
         ...
 
     async def let_time_pass(self, primary: str) -> None:
-        """Archive some WAL, and have every node do the clean-up that follows a checkpoint."""
+        """Archive some WAL, and run the clean-up that follows a checkpoint and the jobs that clean the archive."""
         ...
 
     async def choose_time(self, primary: str) -> ChosenTime:

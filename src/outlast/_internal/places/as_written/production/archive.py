@@ -43,6 +43,12 @@ def archive_directories(stack: Stack) -> list[str]:
     return archives
 
 
+def restored_directories(stack: Stack) -> list[str]:
+    """Return the directories from which a ``restore_command`` reads the WAL."""
+    commands = " ".join(recovery_settings(stack, "restore_command"))
+    return list(map(posixpath.normpath, _WAL_FILE.findall(commands)))
+
+
 def is_inside(path: str, directories: Iterable[str]) -> bool:
     """Return whether a path is one of some directories, or below one."""
     return any(map(PurePosixPath(path).is_relative_to, directories))
@@ -73,9 +79,9 @@ def _directories(stack: Stack, host: StackHost) -> Iterator[str]:
             yield posixpath.normpath(repository["path"])
         elif not host_named(stack, repository.get("host", "")):
             yield REMOTE_REPOSITORIES
-    read = _WAL_FILE.findall(" ".join(recovery_settings(stack, "restore_command")))
+    read = restored_directories(stack)
     for path in set(_WAL_FILE.findall(archive_command(stack, host))):
-        if path in read or _is_listed(host, path) or network_location(stack, host, path):
+        if posixpath.normpath(path) in read or _is_listed(host, path) or network_location(stack, host, path):
             yield posixpath.normpath(path)
 
 

@@ -52,7 +52,7 @@ _CUT_COMMAND: Final = "cron ends a command at the first %, so write \\%"
 
 @dataclass(frozen=True, slots=True)
 class BackupJob:
-    """A scheduled command that takes a backup.
+    """A scheduled command that takes a backup, or that cleans the archive.
 
     Attributes:
         place: Where it is scheduled, for reports.
@@ -62,6 +62,7 @@ class BackupJob:
         variables: The environment that its scheduler gives it. It may hold secrets.
         remark: A clause that may explain a failure, or "".
         doubt: Why the user's host may never run the job as a lab would, or "". A lab does not run such a job.
+        calendar: Its schedule, as expressions for systemd's ``OnCalendar``. A timer with only intervals has none.
     """
 
     host: str
@@ -73,6 +74,7 @@ class BackupJob:
     variables: Mapping[str, str] = field(repr=False, compare=False)
     remark: str = ""
     doubt: str = ""
+    calendar: tuple[str, ...] = ()
 
     @property
     def tool(self) -> str:
@@ -121,6 +123,13 @@ def backup_jobs(stack: Stack) -> list[BackupJob]:
             own = [replace(job, doubt=job.doubt or _container_doubt(host, job)) for job in own]
         jobs += sorted(own, key=lambda job: (bool(job.doubt), "full" not in job.code.partition("\n")[0]))
     return jobs
+
+
+def other_jobs(stack: Stack) -> Iterator[BackupJob]:
+    """Yield the scheduled jobs that take no backup."""
+    red_hat = red_hat_hosts(stack.hosts)
+    for host in stack.hosts:
+        yield from (job for job in _jobs_of(host, is_debian=host.name not in red_hat) if not job.tool)
 
 
 def jobs_without_host(stack: Stack) -> list[BackupJob]:
@@ -194,7 +203,9 @@ def _of_cron(host: StackHost, job: CronJob) -> BackupJob:
     remark = _CUT_COMMAND if job.stdin else ""
     if job.text.endswith("\r"):
         remark = "the line ends with a carriage return, which cron passes on"
-    return BackupJob(host.name, place, job.user, job.script, "", code, job.variables, remark, doubt)
+    return BackupJob(
+        host.name, place, job.user, job.script, "", code, job.variables, remark, doubt, job.calendar
+    )
 
 
 def _timing_doubt(text: str) -> str:
@@ -229,8 +240,9 @@ def _of_timer(timer: HostTimer, service: Unit, *, is_debian: bool) -> BackupJob:
         or _off_path(host, code, variables.get("PATH", _SYSTEMD_PATH))
     )
     place = host.source(timer.path).file
+    user, calendar = service.get("User", "root"), tuple(timer.unit.all("OnCalendar"))
     return BackupJob(
-        host.name, place, service.get("User", "root"), "", service.name, code, variables, doubt=doubt
+        host.name, place, user, "", service.name, code, variables, doubt=doubt, calendar=calendar
     )
 
 

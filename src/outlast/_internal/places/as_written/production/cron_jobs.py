@@ -23,6 +23,13 @@ from outlast._internal.deployment.timers import is_disabled
 _SYSTEM_TABLE: Final = re.compile(r"/etc/crontab|/etc/cron\.d/[^/]+")
 _USERS_TABLE: Final = re.compile(r"/var/spool/cron/(crontabs/)?([^/]+)")
 _PERIODIC_SCRIPT: Final = re.compile(r"/etc/cron\.(hourly|daily|weekly|monthly)/[^/]+")
+_PERIODIC_TIMES: Final = {
+    "hourly": "*:17",
+    "daily": "06:25",
+    "weekly": "Sun 06:47",
+    "monthly": "*-*-01 06:52",
+}
+"""When Debian's /etc/crontab runs each directory of scripts."""
 _PATH: Final = "/usr/bin:/bin"
 """The PATH of a job in Debian 12's cron and in cronie 1.5. Some other crons have a longer one."""
 _DEBIAN_PERIODIC_PATH: Final = "/usr/local/sbin:/usr/local/bin:/sbin:/bin:/usr/sbin:/usr/bin"
@@ -44,6 +51,7 @@ class CronJob:
         text: The command. For a line that may be wrong, it is the whole line.
         variables: Its environment. HOME is the user's own unless it is listed.
         obstacle: Why cron may never run it, as a clause, or "".
+        calendar: Its schedule, as expressions for systemd's ``OnCalendar``.
     """
 
     path: str
@@ -54,6 +62,7 @@ class CronJob:
     is_debian: bool
     stdin: str = ""
     obstacle: str = ""
+    calendar: tuple[str, ...] = ()
 
     @property
     def script(self) -> str:
@@ -114,7 +123,9 @@ def _line_job(host: StackHost, path: str, crontab: Crontab, line: CronLine) -> C
     if line.text.endswith(" \\"):
         text = _with_continuation(host.text(path), line.number)
         obstacle = f"line {line.number} ends with a backslash, but cron does not continue it on the next"
-    return CronJob(path, line.number, line.user, text, variables, is_debian, line.stdin, obstacle)
+    return CronJob(
+        path, line.number, line.user, text, variables, is_debian, line.stdin, obstacle, line.calendar
+    )
 
 
 def _with_continuation(text: str, number: int) -> str:
@@ -126,16 +137,20 @@ def _with_continuation(text: str, number: int) -> str:
 def _periodic_job(host: StackHost, path: str, *, is_debian: bool) -> CronJob:
     stated = {"PATH": _DEBIAN_PERIODIC_PATH if is_debian else _RED_HAT_PERIODIC_PATH}
     obstacle = _daemon_obstacle(host) or _script_obstacle(host, path, is_debian=is_debian)
+    calendar: tuple[str, ...] = (_PERIODIC_TIMES[posixpath.dirname(path).removeprefix("/etc/cron.")],)
     if is_debian and (crontab := _crontab_at(host, "/etc/crontab", is_debian=True)):
         directory = posixpath.dirname(path)
         if line := next((line for line in crontab.lines if directory in line.text), None):
             stated = dict(line.variables)
+            calendar = line.calendar
             if trouble := crontab.obstacle(line) or _user_obstacle(host, crontab, line):
                 obstacle = obstacle or f"/etc/crontab runs {directory}, and {trouble}"
         elif COLLECTED_PRESET not in host.files and directory not in host.text("/etc/anacrontab"):
             obstacle = obstacle or f"no line of /etc/crontab runs {directory}"
     variables = _environment(host, "root", stated, is_debian=is_debian)
-    return CronJob(path, 0, "root", f"cd / && {quote(path)}", variables, is_debian, obstacle=obstacle)
+    return CronJob(
+        path, 0, "root", f"cd / && {quote(path)}", variables, is_debian, obstacle=obstacle, calendar=calendar
+    )
 
 
 def _environment(host: StackHost, user: str, stated: Mapping[str, str], *, is_debian: bool) -> dict[str, str]:

@@ -11,7 +11,7 @@ from typing import Final
 from outlast._internal.base.errors import ClusterError, UnavailableError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.deployment.hosts import Stack
-from outlast._internal.lab.hosts.base import Completed
+from outlast._internal.lab.hosts.base import Completed, Lab
 from outlast._internal.lab.interfaces.recovery import UsedMethod
 from outlast._internal.places.as_written.production.backup_jobs import BackupJob
 from outlast._internal.places.as_written.production.backups import BackupPlan
@@ -46,6 +46,13 @@ class JobRun:
     @property
     def output(self) -> str:
         return self.done.stdout + self.done.stderr
+
+
+async def start_job(lab: Lab, job: BackupJob) -> Completed:
+    """Run a job as its scheduler would. Raises ClusterError if it does not end."""
+    if job.unit:
+        return await try_service(lab, job.host, job.unit, BACKUP_S)
+    return await try_script(lab, job.host, job.script, BACKUP_S, user=job.user)
 
 
 def _failure_of(job: BackupJob) -> str:
@@ -103,10 +110,7 @@ class BackupTool(ABC):
         # The checkpoint that a job asks for may be spread over minutes, unless it has little to write.
         await rows(self._cluster, primary, "CHECKPOINT", timeout_s=scaled(COPY_S))
         await self._begin(primary)
-        if job.unit:
-            done = await try_service(self._lab, job.host, job.unit, BACKUP_S)
-        else:
-            done = await try_script(self._lab, job.host, job.script, BACKUP_S, user=job.user)
+        done = await start_job(self._lab, job)
         return JobRun(job, done, await self._has_new_backup(primary))
 
     async def _method_of(self, run: JobRun, primary: str) -> UsedMethod:

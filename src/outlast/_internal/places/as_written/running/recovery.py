@@ -13,11 +13,13 @@ from outlast._internal.base.errors import ClusterError, UnavailableError
 from outlast._internal.base.timeout_scaling import scaled
 from outlast._internal.drill.workloads import WORKLOADS
 from outlast._internal.lab.interfaces.recovery import ChosenTime, UsedMethod
+from outlast._internal.places.as_written.production.archive_cleanups import archive_cleanups
 from outlast._internal.places.as_written.production.backup_jobs import PGBACKREST
 from outlast._internal.places.as_written.production.backups import BackupPlan
 from outlast._internal.places.as_written.production.replica_methods import pgbackrest_methods
 from outlast._internal.places.as_written.reading.reader import stack_of
 from outlast._internal.places.as_written.running.absence import StandbyAbsence
+from outlast._internal.places.as_written.running.archive_cleanups import clean_archive
 from outlast._internal.places.as_written.running.backup_tools import BackupTool
 from outlast._internal.places.as_written.running.basebackup_tool import BaseBackupTool
 from outlast._internal.places.as_written.running.cluster import StackCluster
@@ -44,6 +46,7 @@ class LabRecovery:
         self._plan = BackupPlan.of(self._stack)
         self._pgbackrest = PgBackRestCheck(cluster, self._stack)
         self._rebuilds: dict[str, NodeRebuild] = {}
+        self._deletions: list[str] = []
         self.backup_obstacle = self._plan.obstacle
 
     async def prepare_absence(self, node: str, primary: str) -> StandbyAbsence:
@@ -93,6 +96,13 @@ class LabRecovery:
             for node in self._cluster.spec.nodes:
                 if node.name != primary:
                     await self._checkpoint(node.name)
+        self._deletions = []
+        # Without a job for backups, the archive may be meant only for the standbys.
+        for cleanup in archive_cleanups(self._stack) if self._plan.jobs else ():
+            if not self._cluster.lab.hosts[cleanup.job.host].is_on:
+                continue
+            if deletion := await clean_archive(self._cluster.lab, cleanup, self._plan.jobs):
+                self._deletions.append(deletion)
 
     async def choose_time(self, primary: str) -> ChosenTime:
         before_ns = now_ns()
@@ -132,5 +142,5 @@ class LabRecovery:
                     await tool.environment(like),
                 )
             except ClusterError as error:
-                return replace(read, trouble=error.message)
+                return replace(read, trouble="; ".join([error.message, *self._deletions]))
         return replace(read, took_s=round(seconds_between(began_ns, now_ns()), 3))

@@ -26,6 +26,7 @@ from outlast._internal.deployment.stack.named_directories import STATED_PATH, is
 from outlast._internal.places.as_written.guest.init import SETTINGS, InitSettings
 from outlast._internal.places.as_written.guest.privileges import SCRIPT_USERS
 from outlast._internal.places.as_written.guest.processes import SSH_USER
+from outlast._internal.places.as_written.production.archive_cleanups import archive_cleanups
 from outlast._internal.places.as_written.production.backup_jobs import backup_jobs
 from outlast._internal.places.as_written.production.directories import directories_to_create
 from outlast._internal.places.as_written.production.formation import home_of
@@ -107,7 +108,8 @@ def supply_system(host: StackHost, stack: Stack, links: Mapping[str, str]) -> No
         for other in stack.hosts
         for groups in _USERS.findall(statements(other, unread_too=True))
     }
-    named.update(job.user for job in backup_jobs(stack) if not job.doubt)
+    jobs = [*backup_jobs(stack), *(cleanup.job for cleanup in archive_cleanups(stack))]
+    named.update(job.user for job in jobs if not job.doubt)
     script_users = {script.command_line: script.user for script in keepalived_scripts(host)}
     if set(script_users.values()) - {"root"}:
         host.supply(SCRIPT_USERS, json.dumps(script_users))
