@@ -24,7 +24,7 @@ from outlast._internal.places.as_written.running.pgbackrest_check import PgBackR
 from outlast._internal.places.as_written.running.scripts import run_script, try_script
 from outlast._internal.places.as_written.sandbox.hosts import root_of
 from outlast._internal.places.as_written.software.choice import LabPrograms
-from outlast._internal.places.as_written.software.pgbackrest import supports
+from outlast._internal.places.as_written.software.pgbackrest import newer_option, supports
 from outlast._internal.places.as_written.software.programs import pgbackrest_version
 from outlast._internal.postgres.builds.install import installed
 
@@ -280,3 +280,24 @@ def test_the_plan_says_that_a_pair_of_versions_cannot_pass(tmp_path, monkeypatch
     )
     (own,) = decisive(sound)
     assert "this machine's pgBackRest 2.37 cannot archive PostgreSQL 15" in own
+
+
+@pytest.mark.parametrize(
+    ("release", "argument", "setting", "lacking"),
+    [
+        ("2.40", "--annotation=source=cron", "", "annotation"),
+        ("2.41", "--annotation=source=cron", "", ""),
+        ("2.33", "--repo1-bundle", "", "repo1-bundle"),
+        ("2.33", "", "repo1-bundle=y", ""),
+        ("2.33", "", "repo1-host-type=tls", "repo1-host-type"),
+    ],
+)
+def test_an_option_that_the_stated_release_lacks_is_noticed(tmp_path, release, argument, setting, lacking):
+    files = {
+        CONFIG: S3.replace("[global]", f"[global]\n{setting}"),
+        "/etc/cron.d/backups": f"0 1 * * 0 postgres pgbackrest --stanza=shop {argument} backup\n",
+    }
+    stack = stack_of(
+        spec_of(cluster_with(tmp_path, files, versions=f"db2 pgbackrest: pgBackRest {release}\n"))
+    )
+    assert re.findall(r"on db2 lacks the option ([\w-]+)", newer_option(stack, "2.45")) == lacking.split()

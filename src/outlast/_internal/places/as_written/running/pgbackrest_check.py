@@ -40,7 +40,11 @@ from outlast._internal.places.as_written.running.cluster import StackCluster
 from outlast._internal.places.as_written.running.logins.live_files import shell_of
 from outlast._internal.places.as_written.running.restored_server import ServerEnvironment
 from outlast._internal.places.as_written.running.scripts import COPY_S, quoted, try_script
-from outlast._internal.places.as_written.software.pgbackrest import lab_conflict, stated_conflict
+from outlast._internal.places.as_written.software.pgbackrest import (
+    lab_conflict,
+    newer_option,
+    stated_conflict,
+)
 from outlast._internal.places.as_written.software.programs import pgbackrest_version
 from outlast._internal.results.report.postgresql_version import RAN
 
@@ -86,6 +90,8 @@ class PgBackRestCheck:
         major = self._cluster.facts.get("versions", {}).get(RAN, "").partition(".")[0]
         if major and (conflict := lab_conflict(self._stack, pgbackrest_version(), int(major))):
             errors.insert(0, InconclusiveError(conflict))
+        if conflict := newer_option(self._stack, pgbackrest_version()):
+            errors.append(InconclusiveError(f"{conflict}, but the lab's pgBackRest accepts it"))
         if errors:
             raise min(errors, key=lambda error: isinstance(error, InconclusiveError))
 
