@@ -171,6 +171,8 @@ async def test_a_crontab_keeps_only_its_backup_lines_and_their_variables(tmp_pat
         "0 6 * * * ~/monthly": True,
         "0 7 * * * tar c /srv/save/ledger": False,
         "0 8 * * * save": True,
+        "0 9 * * * find /var/log/backup /srv/reports -mtime +1 -delete": False,
+        "0 9 * * * find /srv/wal-archive -mtime +1 -delete": True,
         "PGHOST=reports": False,
     }
     copied = {

@@ -196,6 +196,20 @@ def test_a_job_that_cleans_the_archive_must_keep_the_wal_of_a_weekly_backup(tmp_
     assert ("base:2 deletes from the WAL archive" in restores["cause"]) == (state == "failed")
 
 
+@pytest.mark.parametrize(("days", "state"), [(1, "failed"), (14, "proved")])
+def test_a_job_that_deletes_base_backups_must_keep_the_newest(tmp_path, days, state):
+    files = copy_of(tmp_path, "patroni")
+    copy = "PGPASSWORD=example-repl pg_basebackup -h 127.0.0.1 -U replicator -Ft -c fast"
+    backup = f"0 1 * * 0 postgres {copy} -D /var/backups/pg/$(date +\\%F)\n"
+    cleanup = (
+        f"0 3 * * * postgres find /var/backups/pg -mindepth 1 -maxdepth 1 -mtime +{days} | xargs rm -rf\n"
+    )
+    put(files, "etc/cron.d/base", backup + cleanup)
+    restores = cells(files, RESTORE)["a backup restores"]
+    assert restores["state"] == state, restores
+    assert ("base:2 deletes from the base backups" in restores["cause"]) == (state == "failed")
+
+
 def test_a_failure_after_the_backup_and_a_broken_second_job_are_risks(tmp_path):
     files = with_pgbackrest(tmp_path)
     daily = "0 1 * * 1-6 postgres pgbackrest --stanza=shop --type=differential backup\n"

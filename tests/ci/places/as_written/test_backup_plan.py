@@ -233,3 +233,14 @@ def test_a_cleanup_by_change_time_is_doubted_if_it_may_delete_too_soon(tmp_path,
     stack = with_cleanup(tmp_path, ["@weekly"], f"@daily postgres find /srv/wal {test} -delete")
     cleanup = archive_cleanups(stack)[0]
     assert bool(cleanup.change_time_doubt(cleanup.backup_age(backup_jobs(stack)))) == is_doubted
+
+
+def test_a_job_that_deletes_only_base_backups_is_run_too(tmp_path):
+    stack = with_cleanup(tmp_path, ["@weekly"], "@daily postgres find /srv/base -mtime +1 -delete")
+    cleanup = archive_cleanups(stack)[0]
+    assert (cleanup.directories, cleanup.place) == (("/srv/base",), "the base backups")
+
+
+def test_a_cleanup_that_compares_dates_itself_is_doubted(tmp_path):
+    stack = with_cleanup(tmp_path, ["@weekly"], "@daily postgres rm -rf /srv/wal/$(date -d yesterday -I)")
+    assert "compares dates itself" in archive_cleanups(stack)[0].age_doubt(backup_jobs(stack))

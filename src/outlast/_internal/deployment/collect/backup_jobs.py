@@ -1,4 +1,4 @@
-"""Finds the cron jobs and systemd timers that take a physical backup, and the files that they need.
+"""Finds the cron jobs and systemd timers that take or delete physical backups, and the files that they need.
 
 Every job is read, because only its scripts may show what it does. Of the other jobs, only a line that makes cron
 ignore a backup job is kept.
@@ -26,6 +26,12 @@ _TAKES_BACKUP: Final = re.compile(
     r"""[ \t'"](base)?backup(?![\w/.=-])"""
 )
 _ONLY_MENTIONS: Final = re.compile(r"\b(echo|printf|logger|[ep]?grep|pidof)[ \t][^\n|;&]*")
+_DELETES: Final = re.compile(
+    r"(?<![\w.-])(rm|unlink|-delete|--remove-source-files|tmpwatch|tmpreaper)(?![\w.-])"
+)
+_BACKUP_PATH: Final = re.compile(
+    r"(?i)(?<![\w.:/-])/(?!var/log|usr/|etc/|s?bin/)[\w./-]*(wal|xlog|archive|backup)"
+)
 _CRON_VARIABLE: Final = re.compile(r"\s*(\w+)\s*=")
 _CONTINUED_LINE: Final = re.compile(r"\A(?:.*\\\n)*.*")
 _PERIODIC: Final = re.compile(r"/etc/cron\.(hourly|daily|weekly|monthly)/")
@@ -43,6 +49,16 @@ def takes_backup(text: str) -> bool:
     """Return whether a command or a script calls a tool to take a physical backup."""
     code = with_constants(code_of(text)).replace("\\\n", " ")
     return bool(_TAKES_BACKUP.search(_ONLY_MENTIONS.sub("", code)))
+
+
+def deletes_files(code: str) -> bool:
+    return bool(_DELETES.search(code))
+
+
+def _may_delete_backups(text: str) -> bool:
+    """Return whether a command or a script may delete WAL or backups, going by the names of its directories."""
+    code = with_constants(code_of(text))
+    return "pg_archivecleanup" in code or (deletes_files(code) and bool(_BACKUP_PATH.search(code)))
 
 
 def appended_logs(command: str) -> list[str]:
@@ -86,7 +102,7 @@ class BackupJobs:
         self.is_complete = not found["denied"] and not self._reader.denied
 
     async def _add_needs(self, commands: str, directory: str = "", variables: str = "") -> str:
-        """If a job takes a backup, add the files that it needs and return all its code. Otherwise return "".
+        """If a job takes or deletes backups, add the files that it needs and return all its code. Otherwise return "".
 
         Args:
             variables: The assignments that are in effect for the job, one on each line.
@@ -95,7 +111,7 @@ class BackupJobs:
         commands = "\n".join(expanded[variables.count("\n") + 1 :])
         called = await self._reader.scripts_of(commands, directory)
         texts = [commands, *called.values()]
-        if not any(map(takes_backup, texts)):
+        if not any(takes_backup(text) or _may_delete_backups(text) for text in texts):
             return ""
         code = "\n".join(with_constants(code_of(text)) for text in texts)
         self.files |= called

@@ -44,7 +44,7 @@ _ONLY_LOOKS: Final = {
     "git": re.compile(
         r"(.* )?(status|log|diff|show|rev-parse|describe|config|init|add|commit|push|fetch)( .*)?"
     ),
-    "find": re.compile(r"(?!.*(-delete|-exec(dir)? (?!ch(mod|own|grp) ))).*"),
+    "find": re.compile(r"(?!.*(-delete|-exec)).*"),
 }
 """The arguments with which a program changes no content."""
 _DIRECTORY_OPTIONS: Final = {"tar": ("-C", "--directory"), "unzip": ("-d",), "wget": ("-P", "-O")}

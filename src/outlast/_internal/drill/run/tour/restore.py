@@ -19,7 +19,7 @@ from outlast._internal.results.history.duties import RESTORES
 from outlast._internal.results.history.history import History, RestoredRead
 
 _NO_FORECAST: Final = "The time that a restore takes in this small lab predicts nothing about production."
-_NO_RETENTION: Final = "Retention by age is untested, because the lab's backups and WAL are only minutes old."
+_NO_RETENTION: Final = "The retention of older backups is untested, because the lab restores only the newest."
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,4 +1,4 @@
-"""Finds the scheduled jobs that delete files from the WAL archive, and how old a backup can be when one runs."""
+"""Finds the scheduled jobs that delete WAL or base backups, and how old a backup can be when one runs."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Final
 
+from outlast._internal.deployment.collect.backup_jobs import deletes_files
 from outlast._internal.deployment.commands import with_constants
 from outlast._internal.deployment.formats.timers import next_time
 from outlast._internal.deployment.hosts import Stack
@@ -17,15 +18,19 @@ from outlast._internal.places.as_written.production.archive import (
     is_inside,
     restored_directories,
 )
-from outlast._internal.places.as_written.production.backup_jobs import BackupJob, other_jobs
-
-_DELETES: Final = re.compile(
-    r"(?<![\w.-])(rm|unlink|-delete|--remove-source-files|tmpwatch|tmpreaper)(?![\w.-])"
+from outlast._internal.places.as_written.production.backup_jobs import (
+    BASEBACKUP,
+    BackupJob,
+    backup_jobs,
+    other_jobs,
 )
+
 _PATH: Final = re.compile(r"(?<![\w.:/})*-])/\w[\w./-]*")
 _BY_AGE: Final = re.compile(r"\s-[acm](time|min)\s|\btmp(watch|reaper)\b")
 _BY_CHANGE_TIME: Final = re.compile(r"""\s-c(time|min)\s+["']?\+?(\d{0,6})""")
 _BY_OTHER_FILE: Final = re.compile(r"\s-[ac]?newer|\s-[no]t\s")
+_COMPARES_DATES: Final = re.compile(r"\bdate\b[^\n|;)]*(\s-d|--date|%s)|\s-newer[acm]t\s")
+_NOT_FOR_BACKUPS: Final = ("/bin", "/dev", "/etc", "/run", "/tmp", "/usr", "/var/log")
 _HORIZON: Final = timedelta(days=62)
 """The span of the schedules that is compared. It holds a whole period of a monthly backup."""
 _STEP: Final = timedelta(minutes=59)
@@ -34,10 +39,20 @@ _STEP: Final = timedelta(minutes=59)
 
 @dataclass(frozen=True, slots=True)
 class ArchiveCleanup:
-    """A job that deletes from the WAL archive, which is in `directories`."""
+    """A job that deletes from `directories`. `place` says what they hold, for reports."""
 
     job: BackupJob
     directories: tuple[str, ...]
+    place: str = "the WAL archive"
+
+    def age_doubt(self, backups: Sequence[BackupJob]) -> str:
+        """Return a clause if the job deletes by an age that the lab cannot give the files, or ""."""
+        if _COMPARES_DATES.search(self.job.code):
+            return "it compares dates itself, and the lab's files are all new. Use find -mtime to test that"
+        is_by_age = _BY_AGE.search(self.job.code) and not _BY_OTHER_FILE.search(self.job.code)
+        if is_by_age and not all(job.calendar for job in backups if not job.doubt):
+            return "it deletes by age, and your backup's timer has no OnCalendar that shows how old a backup gets"
+        return self.change_time_doubt(self.backup_age(backups))
 
     def backup_age(self, backups: Sequence[BackupJob]) -> timedelta:
         """Return the greatest age of the newest backup at a run of this job.
@@ -78,22 +93,30 @@ def _runs_between(job: BackupJob, start: datetime, end: datetime) -> Iterator[da
 
 
 def archive_cleanups(stack: Stack) -> list[ArchiveCleanup]:
-    """Return the jobs that clean the archive, apart from those that also take a backup."""
+    """Return the jobs that clean the archive or the base backups, apart from those that also take a backup."""
     jobs = list(other_jobs(stack))
     if not jobs:
         return []
     directories = sorted({*archive_directories(stack), *restored_directories(stack)})
+    of_backups = [path for job in backup_jobs(stack) if job.tool == BASEBACKUP for path in _paths_of(job)]
+    of_backups = [path for path in of_backups if not is_inside(path, _NOT_FOR_BACKUPS)]
     cleanups = []
     for job in jobs:
-        code = with_constants(job.code)
-        paths = [
-            posixpath.normpath(path) for path in _PATH.findall(" ".join([code, *job.variables.values()]))
-        ]
+        code, paths = with_constants(job.code), _paths_of(job)
         named = [
             directory
             for directory in directories
             if is_inside(directory, paths) or any(is_inside(path, [directory]) for path in paths)
         ]
-        if "pg_archivecleanup" in code or (named and _DELETES.search(code)):
-            cleanups.append(ArchiveCleanup(job, tuple(named)))
+        with_backups = [path for path in paths if any(is_inside(backup, [path]) for backup in of_backups)]
+        with_backups = [path for path in with_backups if not is_inside(path, named)]
+        if "pg_archivecleanup" in code or (named and deletes_files(code)):
+            cleanups.append(ArchiveCleanup(job, (*named, *with_backups)))
+        elif with_backups and deletes_files(code):
+            cleanups.append(ArchiveCleanup(job, tuple(with_backups), "the base backups"))
     return cleanups
+
+
+def _paths_of(job: BackupJob) -> list[str]:
+    text = " ".join([with_constants(job.code), *job.variables.values()])
+    return list(dict.fromkeys(map(posixpath.normpath, _PATH.findall(text))))

@@ -1,4 +1,4 @@
-"""Runs the user's jobs that clean the WAL archive, as at the worst moment between two backups."""
+"""Runs the user's jobs that clean the WAL archive or the base backups, as at the worst moment between two backups."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ _HOUR: Final = timedelta(hours=1)
 async def clean_archive(lab: Lab, cleanup: ArchiveCleanup, backups: Sequence[BackupJob]) -> str:
     """Run a job. Return a clause if it deleted files, or "". Raises InconclusiveError if the lab cannot run it."""
     job = cleanup.job
-    cannot_run = f"your job at {job.place} deletes from the WAL archive, but the lab cannot run it"
+    cannot_run = f"your job at {job.place} deletes from {cleanup.place}, but the lab cannot run it"
     age = cleanup.backup_age(backups)
-    if doubt := job.doubt or cleanup.change_time_doubt(age):
+    if doubt := job.doubt or cleanup.age_doubt(backups):
         raise InconclusiveError(f"{cannot_run}: {doubt}")
     try:
         before = await _shift_times(lab, cleanup, -age)
@@ -37,7 +37,7 @@ async def clean_archive(lab: Lab, cleanup: ArchiveCleanup, backups: Sequence[Bac
     if before <= after:
         return ""
     when = f" when the newest backup is {age // _HOUR} hours old" if age >= 2 * _HOUR else ""
-    return f"your job at {job.place} deletes from the WAL archive{when}"
+    return f"your job at {job.place} deletes from {cleanup.place}{when}"
 
 
 async def _shift_times(lab: Lab, cleanup: ArchiveCleanup, shift: timedelta) -> set[str]:
@@ -46,5 +46,5 @@ async def _shift_times(lab: Lab, cleanup: ArchiveCleanup, shift: timedelta) -> s
         return set()
     touch = f"-exec touch -c -r {{}} -d '{shift.total_seconds():+.0f} seconds' {{}} ';'" if shift else ""
     directories = join(f"{directory}/" for directory in cleanup.directories)
-    script = f"find {directories} -type f -print {touch} 2>/dev/null || true"
+    script = f"find {directories} -mindepth 1 -print {touch} 2>/dev/null || true"
     return set((await run_script(lab, cleanup.job.host, script)).splitlines())
