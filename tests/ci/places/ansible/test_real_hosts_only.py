@@ -42,6 +42,25 @@ def test_a_service_and_a_backup_job_must_be_allowed_to_use_their_files():
     }
 
 
+def test_a_crontab_must_belong_to_root_alone():
+    crontab = 'copy: {content: "@daily postgres pgbackrest backup\\n", dest: /etc/cron.d/%s}'
+    tasks = [crontab % "sound", crontab % "owned, owner: postgres", crontab % "open, mode: '0664'"]
+    assert differences_by_task(DEPLOY, tasks) == {
+        tasks[1]: "/etc/cron.d/owned belongs to postgres and has the mode 0644, so cron ignores it",
+        tasks[2]: "/etc/cron.d/open belongs to root and has the mode 0664, so cron ignores it",
+    }
+
+
+@pytest.mark.parametrize(("creates", "count"), [("/srv/repo", 1), ("/srv/repo/archive", 0)])
+def test_the_task_that_creates_a_stanza_must_run(creates, count):
+    tasks = [
+        "file: {path: /srv/repo, state: directory, owner: postgres}",
+        f"command: {{cmd: pgbackrest --stanza=shop stanza-create, creates: {creates}}}",
+    ]
+    reason = "stanza-create never runs, because an earlier task creates /srv/repo"
+    assert list(differences_by_task(DEPLOY, tasks).values()) == [reason] * count
+
+
 def test_a_kernel_setting_must_be_loaded():
     setting = "copy: {content: net.ipv4.%s = 1, dest: /etc/sysctl.d/%s.conf}"
     tasks = [

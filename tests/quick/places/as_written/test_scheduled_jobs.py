@@ -199,3 +199,19 @@ def test_a_job_may_run_a_script_directly_only_if_that_is_executable(tmp_path, fi
     stack.hosts[0].files["/opt/nightly"] = read_file(stack, script, tmp_path)
     (job,) = backup_jobs(stack)
     assert ("/opt/nightly is not executable" in job.doubt) == is_doubted
+
+
+@pytest.mark.parametrize(
+    ("code", "path"),
+    [
+        ("flock -n /var/run/backup.lock pgbackrest backup", "/var/run/backup.lock"),
+        ('LOG=/var/log/backup.log\npgbackrest backup >> "$LOG"', "/var/log/backup.log"),
+        ("pgbackrest backup | tee -a /var/log/backup.log", "/var/log/backup.log"),
+        ("pgbackrest backup > /var/log/backup-$(date +%F)", "/var/log/backup-"),
+        ("flock /run/lock/backup.lock pgbackrest backup >> /var/log/pgbackrest/job.log", ""),
+    ],
+)
+def test_only_root_can_create_a_log_or_a_lock_directly_in_a_system_directory(code, path):
+    service = "[Service]\nType=oneshot\nUser=postgres\nExecStart=/opt/nightly\n"
+    (job,) = backup_jobs(stack_with(TIMED | {SERVICE: service, "/opt/nightly": f"#!/bin/sh\n{code}\n"}))
+    assert job.doubt.partition(",")[0] == (path and f"postgres cannot create {path}")

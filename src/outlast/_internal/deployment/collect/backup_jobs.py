@@ -32,6 +32,9 @@ _DELETES: Final = re.compile(
 _BACKUP_PATH: Final = re.compile(
     r"(?i)(?<![\w.:/-])/(?!var/log|usr/|etc/|s?bin/)[\w./-]*(wal|xlog|archive|backup)"
 )
+_DIRECTLY_IN_ROOTS: Final = r"(?<![\w./-])(?:/var/log|/var/run|/run)/"
+_REDIRECTED: Final = re.compile(rf""">\s*["']?({_DIRECTLY_IN_ROOTS}[\w.-]++)(?!/)""")
+_LOG_OR_LOCK: Final = re.compile(rf"({_DIRECTLY_IN_ROOTS}[\w.-]*\.(?:log|lock|lck|pid|out|err))(?![\w./-])")
 _CRON_VARIABLE: Final = re.compile(r"\s*(\w+)\s*=")
 _CONTINUED_LINE: Final = re.compile(r"\A(?:.*\\\n)*.*")
 _PERIODIC: Final = re.compile(r"/etc/cron\.(hourly|daily|weekly|monthly)/")
@@ -61,9 +64,10 @@ def _may_delete_backups(text: str) -> bool:
     return "pg_archivecleanup" in code or (deletes_files(code) and bool(_BACKUP_PATH.search(code)))
 
 
-def appended_logs(command: str) -> list[str]:
-    """Return the files directly in /var/log to which a command redirects its output. Only root can create them."""
-    return re.findall(r">\s*(/var/log/[\w.-]++)(?![^\s;&|)])", command)
+def files_of_root(code: str) -> list[str]:
+    """Return the logs and locks that a job keeps directly in /var/log or /run. Only root can create them."""
+    code = with_constants(code)
+    return list(dict.fromkeys([*_REDIRECTED.findall(code), *_LOG_OR_LOCK.findall(code)]))
 
 
 class BackupJobs:
@@ -118,7 +122,7 @@ class BackupJobs:
         if "pgbackrest" in code.lower():
             await self._add_pgbackrest_configuration(f"{variables}\n{code}")
         await self._add_environment(code)
-        if logs := appended_logs(commands):
+        if logs := files_of_root(code):
             self.files |= dict.fromkeys((await ask(self._reader.access, scripts.EXISTING, logs))["path"], "")
         return code
 

@@ -32,6 +32,7 @@ def leftovers(
         *_unusable_files(run, hosts, read),
         *_ignored_password_files(run, hosts),
         *_removed_programs(run),
+        *_uncreated_stanzas(run),
     ]
     if pause := lasting_pause(run.events):
         found.append(
@@ -80,6 +81,18 @@ def _may_get_mode(run: PlaybookRun, name: str, path: str) -> bool:
         event.text for event in run.of_kind("command") if event.host == name and "chmod" in event.text
     ]
     return any(part in command for command in commands for part in posixpath.split(path))
+
+
+def _uncreated_stanzas(run: PlaybookRun) -> Iterator[LabDifference]:
+    """Yield a difference if the playbook means to create pgBackRest's stanza, but no such task ever runs."""
+    if any("stanza-create" in event.text for event in run.of_kind("command")):
+        return
+    for event in run.of_kind("needless"):
+        if "stanza-create" in event.text:
+            yours = f"stanza-create never runs, because an earlier task creates {event.path}"
+            yield difference_at(
+                event.task, yours, "the lab creates the stanza; remove creates from this task"
+            )
 
 
 def _removed_programs(run: PlaybookRun) -> Iterator[LabDifference]:

@@ -27,6 +27,7 @@ from outlast._internal.places.ansible.guest.journal import UNKNOWN, PlaybookEven
 from outlast._internal.places.ansible.hosts import RenderedHosts
 from outlast._internal.places.ansible.messages import difference_at
 from outlast._internal.places.ansible.ownership import PACKAGE, HostOwnership, Permissions
+from outlast._internal.places.ansible.scheduled import backup_files
 from outlast._internal.places.ansible.sealed_run import PlaybookRun
 from outlast._internal.places.as_written.production.cron_jobs import cron_jobs
 
@@ -35,6 +36,7 @@ _RUN: Final = 0o5
 _WRITE: Final = 0o2
 _ENTER: Final = 0o1
 _FILL: Final = 0o3
+_WRITABLE_BY_OTHERS: Final = 0o022
 _VERBS: Final = {_READ: "read", _RUN: "run", _WRITE: "write", _ENTER: "enter", _FILL: "write to"}
 _WRITTEN_DIRECTORY: Final = re.compile(
     r"(?i).*(data|wal|log|socket)[-_]?dir(ectory|ectories)?|dir|config_dir|(repo\d*|spool|lock)-path"
@@ -68,7 +70,7 @@ class _Need(NamedTuple):
 
 def forbidden_files(run: PlaybookRun, hosts: RenderedHosts) -> list[LabDifference]:
     """Return a decisive difference for each path that a service or a backup job may not use."""
-    found = []
+    found: list[LabDifference | None] = []
     complete = {host.name: host for host in with_units(hosts.stack).hosts}
     for name, rendered in hosts.by_inventory_name.items():
         host = complete[rendered.name]
@@ -82,6 +84,7 @@ def forbidden_files(run: PlaybookRun, hosts: RenderedHosts) -> list[LabDifferenc
         ownership = HostOwnership(events, "" if has_patroni else data)
         if not has_patroni and not ownership.at(ownership.resolve(data)):
             data = ""  # a command that was not run creates it
+        found += _ignored_crontabs(host, ownership, hosts.stack.origin)
         groups: dict[str, list[str]] = {}
         for unit in (service.unit for service in services):
             stated = " ".join(unit.all("Group", "SupplementaryGroups"))
@@ -90,6 +93,15 @@ def forbidden_files(run: PlaybookRun, hosts: RenderedHosts) -> list[LabDifferenc
             if need.user != "root" and need.path.startswith("/") and UNKNOWN not in need.path:
                 found.append(_refusal(ownership, need, groups.get(need.user, []), hosts.stack.origin))
     return list(dict.fromkeys(filter(None, found)))
+
+
+def _ignored_crontabs(host: StackHost, ownership: HostOwnership, origin: str) -> Iterator[LabDifference]:
+    """Yield a difference for each system crontab with a backup that cron refuses for its owner or its mode."""
+    for path in sorted(backup_files(host)):
+        own = ownership.at(path) if path == "/etc/crontab" or path.startswith("/etc/cron.d/") else None
+        if own and (own.owner != "root" or own.mode & _WRITABLE_BY_OTHERS):
+            lab = "the lab runs its jobs; give it the owner root and the mode 0644"
+            yield difference_at(own.task or origin, f"{_described(path, own)}, so cron ignores it", lab)
 
 
 def _commands_at_start(host: StackHost, services: Sequence[HostService], origin: str) -> list[PlaybookEvent]:

@@ -167,12 +167,14 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         return self._unknown_result()
 
     def _is_made_already(self, arguments: Arguments) -> bool:
-        """Return whether Ansible would leave a command out, because the file that it creates exists."""
+        """Return whether Ansible would leave a command out, because the path that it creates exists."""
         if self._stated.module not in COMMANDS or not arguments.get("creates"):
             return False
-        return self._files.locate(
-            posixpath.join(arguments.get("chdir") or "", arguments["creates"])
-        ).is_file()
+        path = posixpath.join(arguments.get("chdir") or "", arguments["creates"])
+        place = self._files.locate(path)
+        if place.exists():
+            self._files.record("needless", path, command_in(arguments))
+        return place.exists()
 
     def _edit_by_command(self, arguments: Arguments) -> bool:
         """Apply a command that only edits files, and return whether it was one."""
