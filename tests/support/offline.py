@@ -14,8 +14,9 @@ from outlast._internal.deployment.services import HostService, configured_servic
 
 AS_NOBODY = "setpriv --reuid 65534 --regid 65534 --clear-groups"
 needs_root = unless("root" if os.geteuid() else None)
-_UNSHARE = ("unshare", "--net", "--mount", "--uts", "--pid", "--kill-child")
-_SETUP = "ip link set lo up; mount --bind . /mnt; cd /mnt\n"
+_UNSHARE = ("unshare", "--net", "--mount", "--uts", "--ipc", "--pid", "--kill-child")
+# A server that ends with the namespaces cannot remove its shared memory, so that is private too.
+_SETUP = "ip link set lo up; mount -t tmpfs tmpfs /dev/shm; mount --bind . /mnt; cd /mnt\n"
 
 
 def write_files(directory: Path, files: Mapping[str, str]) -> None:
