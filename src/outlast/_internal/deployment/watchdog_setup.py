@@ -27,7 +27,6 @@ _ONLY_COMPARED: Final = {"ACTION", "KERNEL", "SUBSYSTEM"}
 _TMPFILES_RULE: Final = re.compile(r"(?m)^[zZ][ \t]+/dev/watchdog\*?[ \t]+(\S+)[ \t]+(\S+)[ \t]+(\S+)")
 _ADDS_WRITE: Final = re.compile(r"([ugoa]+)[+=][rx]*w")
 _ACL_ENTRY: Final = re.compile(r"([ug])\w*:([\w-]+):r?w")
-_THROUGH_SUDO: Final = re.compile(r"(?m)^(?!-?[+!]).*\bsudo\b.*")
 _CLASSES: Final = "ugo"
 
 
@@ -80,12 +79,8 @@ class _DeviceRights:
                 self.listed |= {f"{kind}:{name}" for kind, name in _ACL_ENTRY.findall(value)}
 
 
-def opens_watchdog_at_boot(host: StackHost, user: str, *, may_sudo: bool = True) -> bool:
-    """Return whether a host's files let a user write to the device after every boot. It must have all its units.
-
-    Args:
-        may_sudo: Whether a command counts that needs a rule for sudo.
-    """
+def opens_watchdog_at_boot(host: StackHost, user: str) -> bool:
+    """Return whether a host's files let a user write to the device after every boot. It must have all its units."""
     units = [service.unit for service in services_at_boot(host)]
     rights = _DeviceRights()
     for path in sorted(filter(_UDEV_FILE.fullmatch, host.files), key=posixpath.basename):
@@ -96,8 +91,7 @@ def opens_watchdog_at_boot(host: StackHost, user: str, *, may_sudo: bool = True)
             rights.set_mode(mode)
             rights.run(f"chown {owner.strip('-')}:{group.strip('-')} /dev/watchdog")
     for commands in _boot_commands(host, units):
-        code = with_called_scripts(host, commands)
-        rights.run(code if may_sudo else _THROUGH_SUDO.sub("", code))
+        rights.run(with_called_scripts(host, commands))
     return rights.admits(user, _groups_of(host, user, units))
 
 

@@ -1,7 +1,6 @@
 """A lab's sudo obeys everyone, so a run lists what it allowed, and cannot pass with what a host would refuse."""
 
 import shutil
-from dataclasses import replace
 
 import pytest
 from lab_ssh import EXAMPLE
@@ -9,7 +8,6 @@ from many_entries import edit
 from program import outlast
 from skips import needs
 
-from outlast._internal.base.lab_differences import assumptions_in
 from outlast._internal.deployment.facts.model import ClusterFacts, ObservedHost, PermissionFact
 from outlast._internal.deployment.hosts import HostFile, StackHost
 from outlast._internal.places.as_written.guest.privileges import PrivilegedCall
@@ -20,6 +18,11 @@ RELOAD = PrivilegedCall(
     user="postgres", run_as="root", program="systemctl", arguments="reload pgbouncer", sets_environment=False
 )
 NOTIFY = "    notify /etc/keepalived/notify.sh\n"
+SWITCHOVER = """
+workload: {append: {rate: 20/s}}
+timeline: [{at: 1s, action: switchover, on: primary}]
+duration: 15s
+"""
 DRILL = """
 workload: {append: {rate: 20/s}}
 timeline:
@@ -39,12 +42,10 @@ checks: {acked_lost: 0}
 """
 
 
-def test_without_sudoers_files_a_call_is_listed_as_an_assumption():
+def test_without_sudoers_files_a_call_prevents_a_pass():
     (listed,) = granted_rights({"db1": [RELOAD, RELOAD]}, {"db1": {}})
     assert listed.yours == "a script ran sudo systemctl reload pgbouncer as postgres"
-    assert not listed.decisive
-    (assumed,) = assumptions_in([listed, replace(listed, yours="another call")])
-    assert assumed.startswith(f"{listed.yours} (and 1 more);") and assumed.endswith("HOST/etc/sudoers.d")
+    assert listed.decisive and listed.lab.endswith("HOST/etc/sudoers.d")
 
 
 def test_a_call_on_a_collected_host_is_judged_by_what_the_real_sudo_answered():
@@ -56,10 +57,9 @@ def test_a_call_on_a_collected_host_is_judged_by_what_the_real_sudo_answered():
     ]
     calls, files = {host.name: [RELOAD] for host in hosts}, {host.name: {} for host in hosts}
     found = granted_rights(calls, files, ClusterFacts(observed_at="", hosts=hosts))
-    assert [(own.file, own.decisive, own.is_guess) for own in found] == [
-        ("db2", True, False),
-        ("db3", False, True),
-    ]
+    refused, unknown = found
+    assert (refused.file, refused.decisive) == ("db2", True) and "sudo runs nothing" in refused.lab
+    assert (unknown.file, unknown.decisive) == ("db3", True) and "no rule for it" in unknown.lab
 
 
 def test_a_host_that_lacks_the_rule_of_its_peers_prevents_a_pass():
@@ -87,7 +87,6 @@ def test_arguments_that_could_be_passwords_are_not_shown():
 def test_a_run_that_needs_a_refused_right_does_not_pass(tmp_path):
     cluster = shutil.copytree(EXAMPLE, tmp_path / "cluster")
     for host, rule in {"db1": RULE.replace("reload", "restart"), "db2": RULE, "db3": RULE}.items():
-        (cluster / host / "etc/sudoers.d").mkdir(exist_ok=True)
         (cluster / host / "etc/sudoers.d/postgres").write_text(rule)
     for host, user in {"db1": "root", "db2": "watcher"}.items():
         edit(cluster, f"{host}/etc/keepalived/keepalived.conf", "script_user root", f"script_user {user}")
@@ -134,3 +133,20 @@ def test_sudo_finds_a_program_only_on_its_secure_path():
     assert refused.decisive and "secure_path lacks" in refused.lab
     main = "Defaults secure_path = /sbin:/bin:/usr/sbin:/usr/bin\n@includedir /etc/sudoers.d\n"
     assert list(granted_rights(calls, {"db1": files | {"/etc/sudoers": main}})) == [refused]
+
+
+@pytest.mark.lab
+@pytest.mark.timeout(300)
+@needs("ip", "haproxy", "keepalived", "pgbouncer")
+def test_a_run_does_not_pass_with_sudo_and_a_directory_that_only_the_lab_has(tmp_path):
+    cluster = shutil.copytree(EXAMPLE, tmp_path / "cluster", ignore=shutil.ignore_patterns("sudoers.d"))
+    for host in ("db1", "db2"):
+        with (cluster / host / "etc/patroni/patroni.yml").open("a") as config:
+            config.write("log:\n  dir: /var/log/patroni\n")
+    (cluster / "db2/var/log/patroni").mkdir(parents=True)
+    (tmp_path / "drill.yaml").write_text(SWITCHOVER)
+    done = outlast("drill", str(tmp_path / "drill.yaml"), "--system", str(cluster), "--json", timeout_s=250)
+    assert done.json["verdict"] == "unknown"
+    found = {entry["yours"]: entry["file"] for entry in done.json["differences"] if entry["decisive"]}
+    assert found.pop("your files lack /var/log/patroni") == str(cluster / "db1/etc/patroni/patroni.yml")
+    assert list(found) == ["a script ran sudo systemctl reload pgbouncer as postgres"]

@@ -238,11 +238,31 @@ def test_a_rule_for_udev_may_admit_another_group_of_patronis_user(doubts):
 
 
 @pytest.mark.parametrize("has_rules", [True, False])
-def test_a_watchdog_that_sudo_opens_needs_the_rules_for_sudo(doubts, has_rules):
-    lines = "ExecStartPre=-/usr/bin/sudo modprobe softdog\nExecStartPre=-/usr/bin/sudo chown postgres /dev/watchdog"
-    rules = {"etc/sudoers.d/own": "postgres ALL=NOPASSWD: ALL"} if has_rules else {}
-    found = doubts({DROP_IN: f"[Service]\n{lines}", **rules})
-    assert [yours.startswith("only sudo gives") for yours in found] == [True] * (not has_rules)
+def test_sudo_without_rules_is_listed_before_any_run(tmp_path, has_rules):
+    left_out = shutil.ignore_patterns() if has_rules else shutil.ignore_patterns("sudoers.d")
+    root = shutil.copytree(CHECKOUT / "examples/patroni-keepalived", tmp_path / "prod", ignore=left_out)
+    hosts = [found.file for found in read_stack([str(root)]).differences if "call sudo" in found.yours]
+    assert hosts == ([] if has_rules else ["db1", "db2", "db3"])
+
+
+@pytest.mark.parametrize(
+    ("lines", "lacking"),
+    [
+        ("WorkingDirectory=/opt/ha", "/opt/ha"),
+        ("StandardOutput=append:/var/log/patroni/out.log", "/var/log/patroni"),
+        ("ReadWritePaths=/var/lib/postgresql /srv/wal", "/srv/wal"),
+        ("WorkingDirectory=-/opt/ha", ""),
+        ("WorkingDirectory=/var/lib/patroni", ""),
+        ("WorkingDirectory=/etc/patroni", ""),
+        ("LogsDirectory=patroni\nReadWritePaths=/var/log/patroni", ""),
+    ],
+)
+def test_a_service_needs_its_directories_to_start(doubts, lines, lacking):
+    assert doubts({DROP_IN: f"[Service]\n{lines}"}) == ([f"your files lack {lacking}"] if lacking else [])
+
+
+def test_a_given_directory_lets_its_service_start(doubts):
+    assert doubts({DROP_IN: "[Service]\nWorkingDirectory=/opt/ha", "opt/ha/.keep": ""}) == []
 
 
 def test_a_script_that_no_boot_runs_gives_nobody_the_watchdog(doubts):
@@ -257,8 +277,8 @@ DHCP = {"etc/netplan/01.yaml": "network: {ethernets: {eth0: {dhcp4: true}}}"}
     ("additions", "is_doubted"),
     [
         ({DROP_IN: "[Service]\nRestart=no"}, True),
+        ({DROP_IN: "[Unit]\nAfter=network.target"}, True),
         (DHCP, True),
-        (DHCP | {DROP_IN: "[Unit]\nAfter=network.target"}, True),
         (DHCP | {DROP_IN: "[Unit]\nWants=network-online.target\nAfter=network-online.target"}, False),
         (DHCP | {DROP_IN: "[Service]\nRestartSec=5"}, False),
     ],

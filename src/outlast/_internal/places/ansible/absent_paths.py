@@ -5,14 +5,11 @@ A lab puts each program wherever the files name it, and creates each directory t
 
 from __future__ import annotations
 
-import posixpath
 import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
 from outlast._internal.base.lab_differences import LabDifference
-from outlast._internal.deployment.commands import code_of
-from outlast._internal.deployment.formats.unit_sandbox import own_directories
 from outlast._internal.deployment.services import HostService, services_at_boot, with_units
 from outlast._internal.deployment.stack.used_files import text_read_by
 from outlast._internal.places.ansible.guest.journal import UNKNOWN, PlaybookEvent
@@ -39,14 +36,6 @@ _PACKAGE_OF: Final = {
 _IN_SBIN_ON_DEBIAN: Final = ("haproxy", "keepalived", "pgbouncer", "pgpool")
 _IN_SBIN_ON_RED_HAT: Final = ("haproxy", "keepalived")
 _CALL: Final = re.compile(rf"(?<![\w./:@-])(/(?:[\w.-]+/)*s?bin)/({'|'.join(_PACKAGE_OF)})(?![\w./-])")
-_NEEDED_DIRECTORY: Final = re.compile(
-    r"(?m)^[ \t]*(?:(?:stats +socket|pidfile) +(?P<file>/[\w./-]+)|chroot +(?P<directory>/[\w./-]+))"
-)
-"""Matches the settings of HAProxy that fail without their directory, even for root."""
-_OF_A_PACKAGE: Final = re.compile(
-    r"patroni|etcd|consul|haproxy|pgbouncer|pgpool|repmgr|postgres|pgsql|zookeeper"
-)
-"""Matches the name of a directory that a package or its user may bring along."""
 
 
 def absent_paths(run: PlaybookRun, hosts: RenderedHosts) -> list[LabDifference]:
@@ -57,17 +46,13 @@ def absent_paths(run: PlaybookRun, hosts: RenderedHosts) -> list[LabDifference]:
     for name, rendered in hosts.by_inventory_name.items():
         host = complete[rendered.name]
         events = [event for event in run.events if event.host == name]
-        services = services_at_boot(host)
-        for service in services:
+        for service in services_at_boot(host):
             found += _misplaced_programs(service, events, is_debian=run.distribution == "Debian")
-        needed = {path for service in services for path in _needed_directories(service)}
-        for path in sorted(needed):
-            is_guessed = any(own.path == path for own in supplied_directories(stack, host))
-            if is_guessed and not _may_exist(path, events):
-                yours, lab = (
-                    f"no task creates {path}",
-                    "the lab creates it, but a service cannot start without it",
-                )
+        for directory in supplied_directories(stack, host):
+            is_known = directory.stops_start and UNKNOWN not in directory.path
+            if is_known and not _may_be_made_by_task(directory.path, events):
+                yours = f"no task creates {directory.path}"
+                lab = "the lab creates it, but a service cannot start without it"
                 found.append(difference_at(stack.origin, yours, lab))
     return list(dict.fromkeys(found))
 
@@ -112,23 +97,7 @@ def _is_filled_by_task(directory: str, program: str, events: Sequence[PlaybookEv
     return any(directory in text and (stem in text or "*" in text or UNKNOWN in text) for text in texts)
 
 
-def _needed_directories(service: HostService) -> Iterator[str]:
-    unit = service.unit
-    paths = [unit.get("WorkingDirectory")]
-    paths += [
-        posixpath.dirname(unit.get(key).partition(":")[2]) for key in ("StandardOutput", "StandardError")
-    ]
-    if service.program == "haproxy":
-        for setting in _NEEDED_DIRECTORY.finditer(code_of(service.host.text(service.config))):
-            paths.append(setting["directory"] or posixpath.dirname(setting["file"]))
-    for path in paths:
-        if path.startswith("/") and UNKNOWN not in path and path not in own_directories(unit):
-            yield posixpath.normpath(path)
-
-
-def _may_exist(directory: str, events: Sequence[PlaybookEvent]) -> bool:
-    """Return whether a package may have a directory, or a task that was not run names it."""
-    is_packaged = directory.startswith(("/var/lib/", "/etc/")) and _OF_A_PACKAGE.search(directory)
-    is_home = posixpath.dirname(directory) == "/home"
+def _may_be_made_by_task(directory: str, events: Sequence[PlaybookEvent]) -> bool:
+    """Return whether a task that was not run names a directory."""
     unrun = (event for event in events if event.kind in ("module", "command"))
-    return bool(is_packaged) or is_home or any(directory in f"{event.path} {event.text}" for event in unrun)
+    return any(directory in f"{event.path} {event.text}" for event in unrun)

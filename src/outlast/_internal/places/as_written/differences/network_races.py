@@ -45,15 +45,11 @@ def note_network_races(stack: Stack) -> None:
 
 
 def _race_of(service: HostService) -> LabDifference:
-    """Return the difference. Only the host decides the race, so it is an assumption unless the odds are known."""
     host, unit = service.host, service.unit
-    is_unguarded = not unit.all("After") and unit.get("Restart", "no") == "no"
-    is_likely = is_unguarded or _uses_dhcp(host)
     return LabDifference(
         file=host.origin_of(unit.paths[0]) or host.name,
         yours=f"a boot may start {unit.name}.service before the host has its address",
         lab=f"a lab's host has it at once; {_REMEDY}",
-        decisive=is_likely,
         is_guess=True,
     )
 

@@ -7,10 +7,10 @@ from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from outlast._internal.base.lab_differences import NO_FIREWALL
+from outlast._internal.base.lab_differences import IF_USED, NO_FIREWALL
 from outlast._internal.deployment.commands import code_of
 from outlast._internal.deployment.formats.accounts import PASSWD, accounts_in
-from outlast._internal.deployment.formats.sudoers import MAIN_FILE
+from outlast._internal.deployment.formats.sudoers import DIRECTORY, MAIN_FILE
 from outlast._internal.deployment.hosts import Stack, StackHost
 from outlast._internal.deployment.red_hat import red_hat_hosts
 from outlast._internal.deployment.services import services_at_boot
@@ -46,6 +46,7 @@ def note_system_files(stack: Stack) -> None:
             _note_watchdogs_owner(stack, host, owners[host.name])
         if SWITCHES_USER.search(code):
             _note_lines(stack, host, [gates.OF_LOGINS, gates.OF_SWITCHES], users, "sudo or su")
+            _note_absent_sudoers(stack, host, code)
         _note_firewalls(stack, host)
         _note_logins(stack, host, code, owners)
         note_mounts(stack, host)
@@ -70,17 +71,16 @@ def _note_watchdogs_owner(stack: Stack, host: StackHost, user: str) -> None:
     if is_set_up and not opens_watchdog_at_boot(host, user):
         yours = f"your files set up a watchdog, but none lets {user} write to /dev/watchdog"
         stack.differ(host.name, yours, "the lab lets every user write to it; add or correct a rule for udev")
-    elif is_set_up and _lacks_sudoers(stack) and not opens_watchdog_at_boot(host, user, may_sudo=False):
-        yours = f"only sudo gives /dev/watchdog to {user}, and your files have no rule for sudo"
+
+
+def _note_absent_sudoers(stack: Stack, host: StackHost, code: str) -> None:
+    """Warn before any run that sudo has no rules. Each run then judges the calls that it has seen."""
+    has_rules = any(own.matching(f"{MAIN_FILE}*") for own in stack.hosts)
+    if not has_rules and stack.observed is None and re.search(r"\bsudo\s", code):
+        lab = f"the lab's sudo allows everything{IF_USED}; add your rules in HOST{DIRECTORY}"
         stack.differ(
-            host.name, yours, "the lab allows it; put + before the command instead, or add your sudoers"
+            host.name, "a service may call sudo, and your files have no rules for it", lab, decisive=False
         )
-
-
-def _lacks_sudoers(stack: Stack) -> bool:
-    """Return whether the user's directory of hosts leaves sudo's rules open. Otherwise each run judges its calls."""
-    has_rules = any(host.matching(f"{MAIN_FILE}*") for host in stack.hosts)
-    return stack.is_by_host and stack.observed is None and not has_rules
 
 
 def _note_shared_memory(stack: Stack, server: StackHost, user: str) -> None:

@@ -6,7 +6,6 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from outlast._internal.deployment.formats.unit_sandbox import own_directories
 from outlast._internal.deployment.formats.units import (
     BY_HAND,
     Unit,
@@ -19,7 +18,6 @@ from outlast._internal.deployment.formats.units import (
 from outlast._internal.deployment.hosts import COLLECTED_PRESET, SHARED, Stack, StackHost
 from outlast._internal.deployment.services import services_at_boot
 from outlast._internal.deployment.timers import BOOT_TARGET
-from outlast._internal.places.as_written.production.directories import is_made_at_boot, without_var_run
 
 _PACKAGED_VARIABLES: Final = re.compile(
     r"/etc/(default|sysconfig)/(etcd|haproxy|keepalived|pgbouncer|pgpool[\w-]*|repmgrd|vip-manager|consul)"
@@ -49,24 +47,9 @@ def note_unit_starts(stack: Stack, host: StackHost) -> None:
         for name in _absent_requirements(host, unit):
             yours = f"{unit.name}.service requires {name}, which your files lack"
             stack.differ(file, yours, "the lab starts it, but systemctl does only if that unit exists")
-        for path in _volatile_paths(host, unit) if stack.is_by_host else ():
-            yours = f"{unit.name}.service has ReadWritePaths={path}, but a reboot empties /run"
-            stack.differ(file, yours, "the lab creates the directory; add RuntimeDirectory to the unit")
         for path in _absent_environment_files(host, unit) if stack.is_by_host else ():
             yours = f"{unit.name}.service needs the EnvironmentFile {path}, which your files lack"
             stack.differ(file, yours, "the lab starts it, but systemd does only if that file exists")
-
-
-def _volatile_paths(host: StackHost, unit: Unit) -> Iterator[str]:
-    """Yield the paths below /run without which systemd does not start a service, and that no boot creates."""
-    for path in " ".join(unit.all("ReadWritePaths", "ReadWriteDirectories")).split():
-        plain = without_var_run(path.rstrip("/"))
-        if (
-            plain.startswith("/run/")
-            and plain not in own_directories(unit)
-            and not is_made_at_boot(host, plain)
-        ):
-            yield path
 
 
 def _is_never_wanted(host: StackHost, unit: Unit, units: list[Unit]) -> bool:

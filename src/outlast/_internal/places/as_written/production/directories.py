@@ -1,8 +1,8 @@
 """Finds the directories that a host's files name and do not contain. The lab creates them, and lists each.
 
-A copy of a host rarely has its empty directories, so this fills a real gap. But the guess is in the cluster's favour.
-If a service needs the directory to start, production has it too. If only a command needs it, nobody may have noticed
-that it is missing, so a run in which a command uses it cannot pass.
+A copy of a host rarely has its empty directories, so this fills a real gap. But the guess is in the cluster's favour,
+so a run cannot pass if a command uses such a directory. Nor can it if the user has given whole hosts, and a service
+needs the directory to start or writes to it.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ import posixpath
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from pathlib import PurePosixPath
+from pathlib import Path, PurePosixPath
 from typing import Final
 
 from outlast._internal.base.documents import Documented
@@ -19,9 +19,15 @@ from outlast._internal.base.lab_differences import IF_USED, LabDifference
 from outlast._internal.base.wording import joined
 from outlast._internal.deployment.formats.unit_sandbox import PathAccess, own_directories
 from outlast._internal.deployment.formats.user_rights import USER_RIGHTS, access_of
-from outlast._internal.deployment.hosts import COLLECTED_PRESET, FIRST_BOOT, Stack, StackHost
+from outlast._internal.deployment.hosts import (
+    COLLECTED_PRESET,
+    CONTAINER_STARTS,
+    FIRST_BOOT,
+    Stack,
+    StackHost,
+)
 from outlast._internal.deployment.red_hat import red_hat_hosts
-from outlast._internal.deployment.services import services_of
+from outlast._internal.deployment.services import services_at_boot, services_of
 from outlast._internal.deployment.stack.facts import host_facts, included_directories, postgres_home
 from outlast._internal.deployment.stack.named_directories import (
     DirectoryMention,
@@ -34,6 +40,10 @@ from outlast._internal.deployment.timers import timers_of
 from outlast._internal.places.as_written.production.archive import archive_directories, shared_directories
 from outlast._internal.places.as_written.production.backup_jobs import job_units
 from outlast._internal.places.as_written.production.observed import lacks_directory, observed_directories
+from outlast._internal.places.as_written.production.start_directories import (
+    may_be_packaged,
+    start_directories,
+)
 
 _PACKAGED: Final = re.compile(
     r"/(dev|proc|sys|usr|s?bin|lib|lib64)(/.*)?|/(etc|home|mnt|opt|root|run|srv|tmp|var)?"
@@ -54,8 +64,10 @@ class SuppliedDirectory(Documented):
 
     Attributes:
         file: The first file that names it, on this machine.
-        commands_in: The paths of the host's files whose commands name it. It is empty if a service needs it to start.
+        commands_in: The paths of the host's files whose commands name it. It is empty if a service's settings do.
         on_peer: What another host has in the directory, as a clause, or "" if none has a file there.
+        is_expected: Whether the user's files should show it to exist, even if only a service needs it.
+        stops_start: Whether it is expected, and systemd or HAProxy would not start a service without it.
     """
 
     path: str
@@ -63,10 +75,17 @@ class SuppliedDirectory(Documented):
     line: int
     commands_in: tuple[str, ...]
     on_peer: str = ""
+    is_expected: bool = False
+    stops_start: bool = False
+
+    @property
+    def is_watched(self) -> bool:
+        """Whether a run that uses the directory cannot pass."""
+        return self.is_expected or bool(self.commands_in)
 
     def as_supplied(self) -> LabDifference:
         """Return the difference that is known before any run."""
-        if not self.commands_in:
+        if not self.is_watched:
             return self._difference(_CREATED, is_used=False)
         return self._difference(f"{_CREATED}{IF_USED}; {self._remedy}", is_used=False)
 
@@ -76,9 +95,16 @@ class SuppliedDirectory(Documented):
         lab = f"{_CREATED}; add RuntimeDirectory to the unit, or a file in HOST/etc/tmpfiles.d"
         return LabDifference(file=self.file, line=self.line or None, yours=yours, lab=lab)
 
+    def as_needed_to_start(self) -> LabDifference:
+        """Return the difference for a directory of which ``stops_start`` holds."""
+        return self._difference(
+            f"{_CREATED}, without which a service cannot start; {self._remedy}", is_used=True
+        )
+
     def as_used(self) -> LabDifference:
-        """Return the difference for a run in which a command used the directory."""
-        return self._difference(f"a command used the lab's stand-in; {self._remedy}", is_used=True)
+        """Return the difference for a run that used the directory."""
+        user = "a command" if self.commands_in else "a service"
+        return self._difference(f"{user} used the lab's stand-in; {self._remedy}", is_used=True)
 
     @property
     def _remedy(self) -> str:
@@ -89,7 +115,7 @@ class SuppliedDirectory(Documented):
     def _difference(self, lab: str, *, is_used: bool) -> LabDifference:
         yours = f"your files lack {self.path}"
         return LabDifference(
-            file=self.file, line=self.line, yours=yours, lab=lab, decisive=is_used, is_guess=is_used
+            file=self.file, line=self.line or None, yours=yours, lab=lab, decisive=is_used, is_guess=is_used
         )
 
 
@@ -148,10 +174,17 @@ def without_var_run(path: str) -> str:
 
 def supplied_directories(stack: Stack, host: StackHost) -> list[SuppliedDirectory]:
     """Return the directories that the lab creates on a guess."""
-    mentions = [mention for mention in _mentions(stack, host) if host.origin_of(mention.source)]
+    for_start = {
+        path: DirectoryMention(path, service.unit.paths[-1], line=0, is_in_command=False)
+        for service in services_at_boot(host)
+        for path in start_directories(service)
+    }
+    mentions = [*_mentions(stack, host), *for_start.values()]
+    mentions = [mention for mention in mentions if host.origin_of(mention.source)]
     supplied = []
     for path in _unconfirmed(stack, host, mentions):
         first = next(mention for mention in mentions if mention.directory == path)
+        is_expected = _is_expected(stack, host, path)
         supplied.append(
             SuppliedDirectory(
                 path=path,
@@ -159,9 +192,23 @@ def supplied_directories(stack: Stack, host: StackHost) -> list[SuppliedDirector
                 line=first.line,
                 commands_in=_files_with_commands(path, mentions),
                 on_peer=_content_on_peer(stack, path),
+                is_expected=is_expected,
+                stops_start=is_expected and path in for_start,
             )
         )
     return supplied
+
+
+def _is_expected(stack: Stack, host: StackHost, directory: str) -> bool:
+    """Return whether a directory of hosts or a playbook should have a directory, because nothing else creates it.
+
+    The services of a collected host were seen to run, and a container's image has directories of its own.
+    """
+    if not stack.is_by_host or COLLECTED_PRESET in host.files or host.matching(CONTAINER_STARTS):
+        return False
+    if may_be_packaged(directory, is_red_hat=host.name in red_hat_hosts(stack.hosts)):
+        return False
+    return not _is_made_by_unit(host, directory)
 
 
 def _unconfirmed(stack: Stack, host: StackHost, mentions: Sequence[DirectoryMention]) -> Iterator[str]:
@@ -181,7 +228,7 @@ def _unconfirmed(stack: Stack, host: StackHost, mentions: Sequence[DirectoryMent
 
 
 def _files_with_commands(path: str, mentions: Sequence[DirectoryMention]) -> tuple[str, ...]:
-    """Return the files whose commands name a directory, or () if a service needs it to start."""
+    """Return the files whose commands name a directory, or () if a service's settings do."""
     for mention in mentions:
         if not mention.is_in_command and is_at_or_above(path, mention.directory):
             return ()
@@ -205,14 +252,18 @@ def note_directories(stack: Stack) -> None:
     differences = []
     for host in stack.hosts:
         for directory in supplied_directories(stack, host):
-            is_lost = (
-                stack.is_by_host
-                and not directory.commands_in
-                and _is_gone_after_boot(stack, host, directory.path)
-            )
-            differences.append(directory.as_gone_after_boot() if is_lost else directory.as_supplied())
+            differences.append(_difference_before_run(stack, host, directory))
         differences += _given_but_gone_after_boot(stack, host)
     stack.differences += dict.fromkeys(differences)
+
+
+def _difference_before_run(stack: Stack, host: StackHost, directory: SuppliedDirectory) -> LabDifference:
+    if stack.is_by_host and not directory.commands_in and _is_gone_after_boot(stack, host, directory.path):
+        return directory.as_gone_after_boot()
+    is_playbook = Path(stack.origin).is_file()  # its tasks are searched for the directory instead
+    if directory.stops_start and not is_playbook:
+        return directory.as_needed_to_start()
+    return directory.as_supplied()
 
 
 def _given_but_gone_after_boot(stack: Stack, host: StackHost) -> Iterator[LabDifference]:
@@ -234,12 +285,16 @@ def _is_gone_after_boot(stack: Stack, host: StackHost, directory: str) -> bool:
         return False
     if _OF_RED_HAT_AT_BOOT.match(path) and host.name in red_hat_hosts(stack.hosts):
         return False
-    made = []
+    return not _is_made_by_unit(host, path)
+
+
+def _is_made_by_unit(host: StackHost, directory: str) -> bool:
+    path, made = without_var_run(directory), []
     timed = [timer.service for timer in timers_of(host) if timer.service]
     for unit in (*(service.unit for service in services_of(host)), *timed):
         commands = with_called_scripts(host, "\n".join(unit.all("ExecStartPre", "ExecStart")))
         made += [*own_directories(unit), *directories_created(commands)]
-    return not any(is_at_or_above(path, without_var_run(other)) for other in made)
+    return any(is_at_or_above(path, without_var_run(other)) for other in made)
 
 
 def _mentions(stack: Stack, host: StackHost) -> Iterator[DirectoryMention]:

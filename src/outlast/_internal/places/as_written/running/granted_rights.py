@@ -48,7 +48,7 @@ def granted_rights(
 ) -> Iterator[LabDifference]:
     """Yield a difference for each call that the user's files do not allow. The mappings are by host.
 
-    If no host has a sudoers file, a call of sudo is judged by what was observed, or else becomes an assumption.
+    If no host has a sudoers file, a call of sudo is judged by what was observed, or else prevents a pass.
     ``hosts`` supplies each user's groups, and the distribution.
     """
     are_rules_stated = any(files.values())
@@ -85,8 +85,8 @@ def _difference(
     if sudoers is None and facts and _was_allowed(call, facts):
         return None
     if sudoers is None:
-        lab = f"the lab assumed that sudo allows that; to check it, add your files in HOST{DIRECTORY}"
-        return LabDifference(file=host, yours=yours, lab=lab, decisive=False, is_guess=True)
+        lab = f"the lab allowed that, but your files have no rule for it; add yours in HOST{DIRECTORY}"
+        return LabDifference(file=host, yours=yours, lab=lab)
     program = posixpath.join(call.get("found_in", ""), call["program"])
     asked = SudoCall(user, host, call["run_as"], program, call["arguments"], call["sets_environment"])
     asked = replace(asked, groups=_groups_of(user, group_file))
