@@ -271,11 +271,11 @@ def test_a_shortened_list_has_a_verdict_only_on_what_ran():
     assert judge_with(run(lost=1), not_selected=(other,))[:2] == ("fail", "fail")
     state = state_of(run())
     for changes, reason in (
-        ({"not_selected": (other,)}, "--only left its test out"),
+        ({"not_selected": (other,)}, "not run, because of --only"),
         ({"excluded": (excluded,)}, "it is not allowed"),
         (
             {"feature_duties": other.duties},
-            "it is tried while each node takes over in turn, and no such test ran",
+            "only the tests in which each node takes over check this, and none of them ran",
         ),
     ):
         assert coverage_of(replace(state.plan, **changes), state.cases)[2:] == (

@@ -80,4 +80,4 @@ def test_without_a_cause_the_scripts_that_the_fault_set_off_are_named() -> None:
         replace(hook, path="/etc/each-second.sh", at_s=1.0),
     ]
     occurrence = Occurrence("", called_scripts=list_scripts_since_fault(calls, FAULTS))
-    assert explain(occurrence, []).cause.endswith("cause. Check /etc/hook.sh, which ran after the fault.")
+    assert explain(occurrence, []).cause.endswith("this run. Check /etc/hook.sh, which ran after the fault.")

@@ -20,7 +20,7 @@ def coverage_of(plan: RunnablePlan, cases: Sequence[FailureCase]) -> tuple[HostD
     duties = list(_without_guessed_proofs(duties, plan))
     for failure in plan.not_selected:
         duties += [
-            replace(duty, reason=f"{plan.selection.option} left its test out") for duty in failure.duties
+            replace(duty, reason=f"not run, because of {plan.selection.option}") for duty in failure.duties
         ]
     for left in plan.excluded:
         duties += [
@@ -34,7 +34,9 @@ def coverage_of(plan: RunnablePlan, cases: Sequence[FailureCase]) -> tuple[HostD
             reason = "only a lab probes this separately"
             duties.append(replace(duty, reason=reason, is_testable=False, risks=()))
         elif duty.task not in seen:
-            reason = duty.reason or "it is tried while each node takes over in turn, and no such test ran"
+            reason = (
+                duty.reason or "only the tests in which each node takes over check this, and none of them ran"
+            )
             duties.append(replace(duty, reason=reason, is_accepted=is_excused))
     # A port or a slot belongs to the whole cluster, until a host is blamed for its failure.
     blamed = {duty.task for duty in duties if duty.state == "failed"}

@@ -12,7 +12,7 @@ from outlast._internal.results.checkers.causes.novelty import is_new, predates_f
 from outlast._internal.results.checkers.causes.stuck_hop import STUCK_HOP
 from outlast._internal.results.history.diagnosis import QuotedLogLine, Severity
 
-UNDECIDED: Final = "The evidence of this run does not decide the cause."
+UNDECIDED: Final = "Outlast cannot tell the cause from this run."
 
 
 def explain(occurrence: Occurrence, passing: Sequence[RunOutcome], *, is_settled: bool = False) -> Occurrence:

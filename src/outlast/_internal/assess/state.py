@@ -282,7 +282,7 @@ def _list_inconclusive(records: Iterable[FinishedRun], fixes: Collection[str]) -
         reason = run.gap.partition("\n")[0].partition(NOT_BY_OVERLOAD)[0]
         seen = tuple(summary for summary in run.seen if summary != reason)
         if run.found:
-            reason = f"what it found stands, but {reason}"
+            reason = f"its finding counts, but the run is incomplete: {reason}"
         yield InconclusiveRun(record.trial.failure, bool(fix), reason, seen, run.store)
 
 

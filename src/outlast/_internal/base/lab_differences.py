@@ -73,6 +73,16 @@ OPERATOR_NAME: Final = f"{NAME_PREFIX}simulated-operator"
 """The name by which the user accepts ``SIMULATED_OPERATOR``."""
 COPY_NETWORK: Final = "the network"
 """The value of ``LabDifference.yours`` for how a scratch copy is isolated, which is known once the copy has started."""
+SKIPPED_JOB: Final = "this file starts something"
+"""The value of ``LabDifference.yours`` for a crontab, a timer or a similar file."""
+NO_FIRST_BOOT: Final = "there is no first-boot.sh"
+SHARED_USER_ID: Final = "all users of a host share one id"
+_SHOWN_AS: Final = {
+    SKIPPED_JOB: "this file starts a job",
+    NO_FIRST_BOOT: "your files have no script for the first set-up (etc/first-boot.sh)",
+    SHARED_USER_ID: "all accounts of a lab's host share one UID",
+}
+"""Plainer words for some values of ``LabDifference.yours``, which cannot change because ``--accept`` goes by them."""
 _NAME_LENGTH_MAX: Final = 48
 _IN_ROLE: Final = re.compile(r"(?:^|/)roles/((?:(?!roles/)[^/]+/)+[^/]+\.ya?ml)$")
 _NAMES_MAX: Final = 4
@@ -266,10 +276,11 @@ def described(differences: Iterable[LabDifference], *, decisive: bool = True) ->
 def _line(alike: Sequence[LabDifference]) -> str:
     places = list(dict.fromkeys(difference.place for difference in alike))
     at = ", ".join(places[:_PLACES_MAX]) + (", …" if places[_PLACES_MAX:] else "")
-    names = dict.fromkeys(difference.yours for difference in alike)
+    names = dict.fromkeys(_SHOWN_AS.get(difference.yours, difference.yours) for difference in alike)
     if len(names) > 1:  # Name a variable once, however many containers have it.
         names = dict.fromkeys(name.rpartition(".environment.")[2] for name in names)
     line = f"{at}: {alike[0].lab}" if ENTIRE_FILE in names else f"{at}: {', '.join(names)}: {alike[0].lab}"
+    line = line.removeprefix(".: ")  # the working directory says nothing about the place
     if not (alike[0].decisive or alike[0].duty):
         return line
     return f"{line} [{','.join(dict.fromkeys(difference.name for difference in alike))}]"

@@ -46,8 +46,19 @@ def test_nine_hosts_fit_the_terminal_and_no_cell_is_lost(width, suffix):
 
 
 def test_labels_stay_in_their_cells_if_there_is_room():
-    text = matrix([cell for cell in nine_hosts() if cell.host.startswith("db")], 80)
-    assert "takes over 21.4 s 22.0 s 2.5 s by switchover follows FAIL under db2" in " ".join(text.split())
+    text = matrix([cell for cell in nine_hosts() if cell.host.startswith("db")], 100)
+    rows = "takes over as primary 21.4 s 22.0 s 2.5 s by switchover follows the new primary FAIL under db2"
+    assert rows in " ".join(text.split())
+
+
+@pytest.mark.parametrize(("prefix", "has_dashes"), [("", True), ("db", False)])
+def test_every_view_explains_the_cells_that_it_has(prefix, has_dashes):
+    coverage = [cell for cell in nine_hosts() if cell.host.startswith(prefix)]
+    coverage = [cell for cell in coverage if has_dashes or cell.duty == "takes over"]
+    assessment = failing_assessment(coverage=tuple(coverage))
+    for report in (printed(print_assessment, assessment), html(assessment)):
+        assert "A time means that the check passed" in report
+        assert ("A dash means" in report) == has_dashes
 
 
 def test_the_matrix_does_not_depend_on_the_order_of_the_steps():
@@ -79,10 +90,10 @@ def test_each_report_counts_the_duties_and_gives_a_shared_reason_once():
     terminal = printed(print_assessment, TOURED, verbose=True)
     for report in (terminal, html(TOURED)):
         assert (
-            "made during the tests: 30 passed, 2 failed, 1 accepted, 1 untested, 1 could not be tested."
+            "each host must do: 30 passed, 2 failed, 1 accepted, 1 untested, 1 impossible to test on this cluster."
             in report
         )
-        assert report.count("follows (db1, db3): db2 refuses replication. [tour-db2]") == 1
+        assert report.count("follows (db1, db3): db2 refuses replication. [test: tour-db2]") == 1
         assert "no LDAP server" in report
     assert terminal.count("refuses replication") == 1
 

@@ -43,7 +43,7 @@ def test_the_summary_has_the_verdict_the_tables_the_findings_and_the_patch():
     rows = [texts(row, "td") for row in page.iter("tr")]
     assert page[0].tag == "h3" and page[0].text.startswith("FAIL ")
     assert {"Check", "db1", "Test", "Downtime (RTO)"} <= set(texts(page, "th"))
-    assert ["takes over", "21.4 s", "22.0 s"] in [row[:3] for row in rows]
+    assert ["takes over as primary", "21.4 s", "22.0 s"] in [row[:3] for row in rows]
     assert [SWITCHOVER.title, "none", "1.6 s"] in rows
     assert f"Cause {LOSS.cause}." in texts(page, "p")
     assert SYNC_DIFF in "".join(texts(page, "code"))

@@ -208,5 +208,5 @@ async def test_findings_share_a_remedy_that_suits_them_all(assess, monkeypatch):
 
 async def test_a_failure_is_marked_although_its_figures_meet_the_objectives(assess):
     text = summary(await assess(ScriptedLabs(lambda drill, _: Happening(failover=True)), rto_s=30))
-    assert "blip (demotion) [FAIL] none" in text
+    assert "blip (the primary was demoted) [FAIL] none" in text
     assert text.count("[FAIL] none") == 1

@@ -40,7 +40,7 @@ async def test_a_missing_failover_misses_the_rto_and_leaves_only_the_data_open(a
     row = next(row for row in result.tested if row.name == "partition")
     assert (row.meets_rto, row.meets_rpo, "not checked" in row.note) == (False, None, False)
     assert {(run.reason, run.seen) for run in result.inconclusive_runs} == {
-        (f"what it found stands, but {UNREAD}", ())
+        (f"its finding counts, but the run is incomplete: {UNREAD}", ())
     }
     (note,) = acceptance_notes(result)
     assert note.endswith("--accept partition")

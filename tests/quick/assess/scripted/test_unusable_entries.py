@@ -77,7 +77,9 @@ async def test_a_login_that_never_worked_prevents_a_pass_without_a_repeat(assess
     assert len(place.runs) == 2
     assert sum("login-billing never worked" in line for line in lines) == 2
     assert list(acceptance_notes(result))[-1].endswith(" --accept login-billing")
-    assert duty_counts(result.coverage) == "Checks of hosts, made during the tests: 2 passed, 1 unusable."
+    assert (
+        duty_counts(result.coverage) == "The tests also check what each host must do: 2 passed, 1 unusable."
+    )
     assert [state_text(cell) for cell in result.coverage] == ["yes", "unusable", "yes"]
     cells = {cell["name"]: cell["never_worked"] for cell in document(result)["coverage"]}
     assert cells == {"": False, "login-billing": True, "database-orders": False}
@@ -88,7 +90,9 @@ async def test_accepting_each_name_leads_to_a_pass(assess):
     result = await assess(place, selection=accepting("database-orders", "login-billing"), review=(WARNING,))
     assert {result.verdict, *result.failure_verdicts.values()} == {"pass"}
     assert not list(acceptance_notes(result))
-    assert duty_counts(result.coverage) == "Checks of hosts, made during the tests: 1 passed, 2 accepted."
+    assert (
+        duty_counts(result.coverage) == "The tests also check what each host must do: 1 passed, 2 accepted."
+    )
     assert [state_text(cell) for cell in result.coverage] == ["yes", "accepted", "accepted"]
 
 

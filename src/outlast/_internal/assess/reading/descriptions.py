@@ -64,10 +64,10 @@ def _summarise(kind: FindingKind, check: CheckResult, run: ShownRun, experiment:
         clause = split_brain_clause(check.anomalies, check.evidence[0].details if check.evidence else {})
         return f"{clause.capitalize()} for {check.value:.1f} s"
     if check.name == "leader_changes":
-        return _summarise_failovers(kind, check) + _describe_stop(run)
+        return _summarise_failovers(kind, check) + _describe_stop(run, experiment)
     if check.name == "outage" and kind is FindingKind.NEEDLESS_FAILOVER:
         reaction = "failed over during" if run.has_failed_over else "did not ride out"
-        return f"The cluster {reaction} a fault that it should tolerate{_describe_stop(run)}"
+        return f"The cluster {reaction} a fault that it should tolerate{_describe_stop(run, experiment)}"
     if check.name == "outage":
         return _summarise_outage(check, run, experiment)
     if kind is FindingKind.NO_REJOIN and check.evidence:
@@ -109,11 +109,12 @@ def _summarise_outage(check: CheckResult, run: ShownRun, experiment: Experiment)
     return f"{stop}; the limit is {experiment.outage_limit_s + experiment.allowance_s:g} s"
 
 
-def _describe_stop(run: ShownRun) -> str:
-    if run.outage_s is None:
+def _describe_stop(run: ShownRun, experiment: Experiment) -> str:
+    """Return a clause with the same downtime as the table of tests has, or "" if none was measured."""
+    if run.downtime_s is None:
         return ""
-    at_least = "" if all(outage.ended for outage in run.outages) else "at least "
-    return f", and writes stopped for {at_least}{run.outage_s:.1f} s"
+    bound = "" if has_outage_ended(run, experiment) else "more than "
+    return f", and writes stopped for {bound}{run.downtime_s:.1f} s"
 
 
 def _describe_wait(check: CheckResult, run: ShownRun, experiment: Experiment) -> str:
@@ -125,4 +126,4 @@ def _describe_wait(check: CheckResult, run: ShownRun, experiment: Experiment) ->
     allowed_s = experiment.model_s + experiment.failure.extra_outage_s
     if run.downtime_s < allowed_s:
         return f". Outlast stopped waiting then; the cluster's timeouts allow up to {allowed_s:g} s"
-    return f". The cluster did not recover in the {allowed_s:g} s that its timeouts allow for a failover"
+    return f". With the cluster's timeouts, a failover should take at most {allowed_s:g} s"

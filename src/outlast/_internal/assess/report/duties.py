@@ -17,9 +17,24 @@ from outlast._internal.results.history.duties import (
     SITE_FOLLOWS,
     SITE_TAKES_OVER,
     TAKES_OVER,
+    DutyKind,
 )
 
 _FIRST_ROWS: Final = (TAKES_OVER, FOLLOWS, REJOINS, LOSS_SURVIVED, CATCHES_UP, REBUILT)
+_LABEL_ENDINGS: Final = {
+    DutyKind.TAKEOVER: "as primary",
+    DutyKind.FOLLOW: "the new primary",
+    DutyKind.REJOIN: "after a failure",
+    DutyKind.LOSS: "(writes go on)",
+    DutyKind.CATCH_UP: "after a long absence",
+    DutyKind.REBUILD: "after losing its data",
+    DutyKind.SERVE: "the clients",
+    DutyKind.HANDOVER: "when it is down",
+    DutyKind.FAILOVER: "a failed primary",
+    DutyKind.ARCHIVE: "its WAL",
+    DutyKind.SLOT: "after a failover",
+}
+"""What a table adds to a duty's label. The labels are part of the stored formats, so they stay short."""
 _NAMED_CELLS_MAX: Final = 6
 """If more cells than this are untested for one reason, they are counted instead of named."""
 
@@ -29,7 +44,7 @@ class DutyMatrix:
     """The duties of an assessment. The matrix is empty if none of them was tested.
 
     Attributes:
-        rows: For each duty, its cells by host.
+        rows: For each duty's title, its cells by host.
         shared: The duties that no single host has.
     """
 
@@ -44,9 +59,27 @@ def duty_matrix(coverage: Sequence[HostDuty]) -> DutyMatrix:
     own = [cell for cell in coverage if cell.host != WHOLE_CLUSTER]
     rows: dict[str, dict[str, HostDuty]] = {}
     for cell in sorted(own, key=_row_order):
-        rows.setdefault(cell.duty, {})[cell.host] = cell
+        rows.setdefault(duty_title(cell), {})[cell.host] = cell
     shared = [cell for cell in coverage if cell.host == WHOLE_CLUSTER]
     return DutyMatrix(sorted({cell.host for cell in own}), rows, shared)
+
+
+def duty_title(cell: HostDuty) -> str:
+    """Return a duty's label, completed so that it needs no explanation."""
+    return f"{cell.duty} {_LABEL_ENDINGS.get(cell.kind, '')}".rstrip()
+
+
+def explain_cells(matrix: DutyMatrix) -> str:
+    """Return a sentence for each kind of cell in a matrix that does not explain itself."""
+    sentences = []
+    cells = [cell for row in matrix.rows.values() for cell in row.values()]
+    if any(cell.state == "proved" and cell.downtime_s is not None for cell in (*cells, *matrix.shared)):
+        sentences.append("A time means that the check passed, and that the clients were down for that long.")
+    if len(cells) < len(matrix.rows) * len(matrix.hosts):
+        sentences.append(
+            "A dash means that the check does not apply, or that a similar host was tested instead."
+        )
+    return " ".join(sentences)
 
 
 def _row_order(cell: HostDuty) -> tuple[int, str]:
@@ -105,7 +138,7 @@ def _explanation(cells: Sequence[HostDuty]) -> str:
     if reason := cells[0].reason:
         text += f": {sentence(reason)}"
     steps = dict.fromkeys(cell.step for cell in cells if cell.step and cell.state == "failed")
-    return f"{text} [{', '.join(steps)}]" if steps else text
+    return f"{text} [test: {', '.join(steps)}]" if steps else text
 
 
 def _quoted_in(summary: str, coverage: Sequence[HostDuty]) -> list[HostDuty]:
@@ -147,7 +180,7 @@ def duty_counts(coverage: Sequence[HostDuty]) -> str:
         "unusable": sum(not cell.is_accepted for cell in unusable),
         "accepted": sum(cell.is_accepted for cell in (*failed, *unusable)),
         "untested": sum(cell.is_testable for cell in untested),
-        "could not be tested": sum(not cell.is_testable for cell in untested),
+        "impossible to test on this cluster": sum(not cell.is_testable for cell in untested),
     }
     counts = [f"{number} {state}" for state, number in numbers.items() if number]
-    return f"Checks of hosts, made during the tests: {', '.join(counts)}." if counts else ""
+    return f"The tests also check what each host must do: {', '.join(counts)}." if counts else ""

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Final
 
 from outlast._internal.assess.report.columns import add_columns, table_width
 from outlast._internal.assess.report.duties import (
     DutyMatrix,
     duty_matrix,
+    duty_title,
+    explain_cells,
     is_failing,
     labelled_state,
     state_text,
@@ -16,16 +17,7 @@ from outlast._internal.assess.report.duties import (
 )
 from outlast._internal.assess.report.footnotes import Footnotes
 from outlast._internal.results.history.coverage import HostDuty
-from outlast._internal.results.history.duties import DutyKind
 from outlast._internal.results.report.lines import Lines, Span
-
-_MEANINGS: Final = {
-    DutyKind.LOSS: '"Loss is survived": the clients can commit while that host is down.',
-    DutyKind.CATCH_UP: '"Catches up": a standby that was down for a long time gets the WAL that it missed.',
-    DutyKind.REBUILD: '"Is rebuilt": a standby without its data is cloned again. One stands for all that are alike.',
-    DutyKind.HANDOVER: '"Hands over": another host serves the clients while that program is down.',
-    DutyKind.SLOT: '"Carries on": the slot stays usable, without a gap.',
-}
 
 
 def add_duty_table(out: Lines, coverage: Sequence[HostDuty]) -> None:
@@ -42,18 +34,8 @@ def add_duty_table(out: Lines, coverage: Sequence[HostDuty]) -> None:
     notes.add_to(out)
     if matrix.shared:
         out.line()
-        add_columns(out, [[(cell.duty, ""), _span(cell, {})] for cell in matrix.shared])
-    _add_legend(out, [*(cell for cells in matrix.rows.values() for cell in cells.values()), *matrix.shared])
-
-
-def _add_legend(out: Lines, shown: Sequence[HostDuty]) -> None:
-    """Explain the labels that are not plain. They are part of the stored formats, so they cannot change."""
-    kinds = {duty.kind for duty in shown}
-    sentences = [meaning for kind, meaning in _MEANINGS.items() if kind in kinds]
-    if any(duty.state == "proved" and duty.downtime_s is not None for duty in shown):
-        sentences.append("A time means that the check passed, after an outage of that length.")
-    if sentences:
-        out.prose(" ".join(sentences), "dim")
+        add_columns(out, [[(duty_title(cell), ""), _span(cell, {})] for cell in matrix.shared])
+    out.prose(explain_cells(matrix), "dim")
 
 
 def duty_items(coverage: Sequence[HostDuty]) -> list[tuple[Span, str]]:

@@ -6,7 +6,7 @@ from typing import Final
 
 from outlast._internal.results.history.assessment import Assessment, InconclusiveRun
 
-INCONCLUSIVE_RUNS: Final = "Inconclusive runs"
+INCONCLUSIVE_RUNS: Final = "Incomplete or inconclusive runs"
 
 
 def list_inconclusive_runs(assessment: Assessment) -> list[InconclusiveRun]:

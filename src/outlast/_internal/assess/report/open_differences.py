@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import PurePath
 from typing import Final
 
@@ -67,3 +68,11 @@ def could_hide(difference: LabDifference) -> str:
 def describe_named(difference: LabDifference) -> str:
     """Return two sentences on a difference, with its line."""
     return f"{difference.place}: {describe_change(difference)}. It could hide {could_hide(difference)}."
+
+
+def describe_all_named(differences: Sequence[LabDifference]) -> list[str]:
+    """Return ``describe_named`` for each difference, but say only once what several of them could hide."""
+    if len(differences) < 2 or len(set(map(could_hide, differences))) > 1:
+        return list(map(describe_named, differences))
+    changes = [f"{difference.place}: {describe_change(difference)}." for difference in differences]
+    return [*changes, f"Each could hide {could_hide(differences[0])}."]

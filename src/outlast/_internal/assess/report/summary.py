@@ -16,7 +16,7 @@ from outlast._internal.assess.report.exceptions import (
 )
 from outlast._internal.assess.report.findings import by_cause, by_severity, fails, is_intended_wait
 from outlast._internal.assess.report.labels import is_simulated, tested_failures_passed
-from outlast._internal.assess.report.open_differences import describe_named, list_named, list_open
+from outlast._internal.assess.report.open_differences import describe_all_named, list_named, list_open
 from outlast._internal.assess.report.rollout_result import (
     describe_rollout,
     is_about_rollout,
@@ -139,7 +139,7 @@ def overall_result(assessment: Assessment) -> str:
     if not assessment.tested:
         return "There is no verdict, because no test ran on a real cluster."
     if list_open(assessment):
-        named = map(describe_named, list_named(assessment))
+        named = describe_all_named(list_named(assessment))
         return " ".join([blocked_result(assessment), *named, advise_accepting(assessment)])
     if SIMULATED_OPERATOR in assessment.assumed and not assessment.differences_accepted:
         return (

@@ -64,11 +64,11 @@ def other_problem(failure: TestedFailure) -> str:
     """Return a label for a failure's worst finding other than data loss and slow recovery, or ""."""
     words = {
         FindingKind.STEP_FAILED: "step failed",
-        FindingKind.NO_REJOIN: "no rejoin",
-        FindingKind.NO_RESTORE: "no restore",
-        FindingKind.SITE_FAILS: "site fails",
-        FindingKind.FEATURE_LOST: "feature lost",
-        FindingKind.NEEDLESS_FAILOVER: "demotion",
+        FindingKind.NO_REJOIN: "a node did not rejoin",
+        FindingKind.NO_RESTORE: "not restored",
+        FindingKind.SITE_FAILS: "the standby site failed",
+        FindingKind.FEATURE_LOST: "something stopped working",
+        FindingKind.NEEDLESS_FAILOVER: "the primary was demoted",
     }
     kinds = (
         kind

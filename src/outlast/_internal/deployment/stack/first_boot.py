@@ -13,6 +13,7 @@ from shlex import join, quote
 from typing import Final
 
 from outlast._internal.base.errors import ConfigError
+from outlast._internal.base.lab_differences import NO_FIRST_BOOT
 from outlast._internal.base.sql_quoting import identifier, literal
 from outlast._internal.deployment.formats.hba import REPLICATION, embedded_rules
 from outlast._internal.deployment.formats.settings import FileSetting, FileSettings
@@ -91,7 +92,7 @@ def supply_first_boots(stack: Stack) -> None:
         host.supply(FIRST_BOOT, "\n".join([*server.script(complete, primary, passwords), ""]))
         stack.differ(
             stack.origin,
-            "there is no first-boot.sh",
+            NO_FIRST_BOOT,
             "the lab supplies one that sets up replication, with superuser roles",
             decisive=False,
         )

@@ -50,5 +50,8 @@ def as_in_files(key: str, value: str, manager: str) -> str:
 def describe_cluster(cluster: str) -> str:
     """Return the stored description of a cluster without Outlast's own names for its parts."""
     name, _, description = cluster.partition(": ")
+    if name == "managed" and description.startswith("streaming"):
+        name = "an imitation of a managed database"
+        description = description.replace("streaming", "streaming replication", 1)
     parts = [_OF_ANY_MANAGER.get(part, part) for part in description.split(", ")]
     return f"{name}: {', '.join(parts)}".replace("as-written", "your own files") if description else cluster

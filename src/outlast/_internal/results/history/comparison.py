@@ -47,7 +47,7 @@ class MeasureKind(StrEnum):
 _TITLES: Final = {
     MeasureKind.READS: "reads of {}",
     MeasureKind.ROWS: "rows of {}",
-    MeasureKind.QUERIES: "queries of {}",
+    MeasureKind.QUERIES: "queries from the process {}",
     MeasureKind.BUSY_SESSIONS: "busy sessions of {}",
     MeasureKind.SESSIONS: "sessions",
     MeasureKind.OLDEST_TRANSACTION: "age of the oldest transaction",

@@ -42,8 +42,17 @@ class RehearsalStage(Documented):
     has_failed: bool = False
 
     @property
+    def shown_text(self) -> str:
+        """The text for a report. ``CAUSED_WRITES`` is part of the stored format, so only the report rewords it."""
+        if self.text.startswith(CAUSED_WRITES):
+            return (
+                f"these writes stop while Outlast sends no requests: {self.text.removeprefix(CAUSED_WRITES)}"
+            )
+        return self.text
+
+    @property
     def summary(self) -> str:
-        return self.text.partition("\n")[0]
+        return self.shown_text.partition("\n")[0]
 
     @property
     def details(self) -> list[str]:

@@ -13,7 +13,7 @@ from outlast._internal.base.wording import joined, plural, sentence
 from outlast._internal.results.history.review import FileReviews, ReviewItem
 from outlast._internal.results.report.lines import Lines
 
-_HEADING: Final = "Found by the review"
+_HEADING: Final = "Found by reviewing the configuration"
 _FILES_SHOWN: Final = 6
 _STYLES: Final = {"error": "bold red", "warning": "yellow", "note": "dim"}
 
@@ -64,7 +64,8 @@ def _add_findings(out: Lines, review: Sequence[ReviewItem], said: set[tuple[str,
     rules = list(dict.fromkeys((item.severity, item.rule) for item in shown))
     for item in sorted(shown, key=lambda item: rules.index((item.severity, item.rule))):
         lead = (f"{item.severity:8}", _STYLES[item.severity])
-        out.prose(f"{shown[item]}: {sentence(item.summary)} [{item.rule}]".removesuffix(" []"), lead=lead)
+        text = f"{shown[item]}: {sentence(item.summary)} [{item.rule}]"
+        out.prose(text.removeprefix(".: ").removesuffix(" []"), lead=lead)
         out.prose(sentence(once(item.rule, item.consequence)), lead=(" " * 8, ""))
         correction, _, command = once(item.rule, item.correction).partition("\n")
         out.prose(correction if command else sentence(correction), lead=("   Fix  ", "dim"))

@@ -14,7 +14,7 @@ from pathlib import Path, PurePosixPath
 from typing import Final, get_args
 
 from outlast._internal.base.documents import JSON, Documented
-from outlast._internal.base.lab_differences import MISSING, FailurePath, LabDifference
+from outlast._internal.base.lab_differences import MISSING, SKIPPED_JOB, FailurePath, LabDifference
 from outlast._internal.deployment.commands import command_lines
 from outlast._internal.deployment.hosts import Stack, StackHost, WatchedGap
 from outlast._internal.deployment.model.deployment import Deployment
@@ -22,7 +22,6 @@ from outlast._internal.deployment.model.host_names import HOSTS_FILE
 from outlast._internal.places.as_written.differences.lone_gaps import NO_ANSWER
 from outlast._internal.places.as_written.differences.side_services import (
     ROUTING_PROGRAMS,
-    SKIPPED_JOB,
     paths_of_job,
 )
 from outlast._internal.results.history.scripts import TracedCall

@@ -7,7 +7,7 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from outlast._internal.base.lab_differences import FailurePath, LabDifference
+from outlast._internal.base.lab_differences import SKIPPED_JOB, FailurePath, LabDifference
 from outlast._internal.deployment.collect.backup_jobs import takes_backup
 from outlast._internal.deployment.commands import code_of, parsed_invocations
 from outlast._internal.deployment.formats.units import STOPPED, UNIT_DIRECTORIES, enabled_units
@@ -65,7 +65,6 @@ _SIGNALS_ITSELF: Final = re.compile(
 _JOB: Final = re.compile(r".*/systemd/.*\.(socket|path|mount)|/etc/cron.*|/var/spool/cron.*")
 ROUTING_PROGRAMS: Final = ("haproxy", "pgbouncer", "keepalived", "vip-manager", "pgpool")
 """The programs between the clients and the servers."""
-SKIPPED_JOB: Final = "this file starts something"
 _ONLY_FOR_BACKUP: Final = "the lab runs a backup job only when it needs a backup"
 _NO_PART_IN_FAILOVER: Final = "the lab does not run it, because a failover does not depend on it"
 _FREQUENT_CRON_LINE: Final = re.compile(r"\s*(@reboot|(\*|\S*[/,-]\S*)\s+\*\s)")

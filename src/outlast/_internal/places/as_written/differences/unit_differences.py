@@ -64,8 +64,8 @@ _OBEYED: Final = "the lab's service manager obeys it in place of systemd"
 _IGNORED: Final = "the lab's service manager ignores it"
 _PARTLY_HONOURED: Final = {
     "NoNewPrivileges": "the lab only refuses sudo and su",
-    "PrivateDevices": "the lab only hides the watchdog",
-    "DevicePolicy": "the lab only hides the watchdog",
+    "PrivateDevices": "the lab applies this setting only to /dev/watchdog",
+    "DevicePolicy": "the lab applies this setting only to /dev/watchdog",
 }
 _NEEDLESS_CAPABILITIES: Final = {"CAP_NET_BIND_SERVICE", "CAP_IPC_LOCK", "CAP_SYS_NICE", "CAP_SYS_RESOURCE"}
 _NETWORK_CAPABILITIES: Final = {"CAP_NET_ADMIN", "CAP_NET_RAW"}

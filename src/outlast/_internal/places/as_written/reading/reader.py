@@ -14,6 +14,7 @@ from outlast._internal.base.config.document import Document
 from outlast._internal.base.config.validate import validate
 from outlast._internal.base.errors import ConfigError
 from outlast._internal.base.input_copies import INPUT_COPIES, not_sent
+from outlast._internal.base.lab_differences import SHARED_USER_ID
 from outlast._internal.deployment.hosts import COLLECTED_PRESET, FIRST_BOOT, Stack
 from outlast._internal.deployment.loose.saving import read_saved_differences
 from outlast._internal.deployment.model.deployment import Deployment
@@ -219,7 +220,7 @@ def _prepare(stack: Stack, patch: Mapping[str, str]) -> None:
     _note_other_versions(stack)
     observed.note_errors(stack)
     if stack.observed is None:
-        stack.differ(stack.origin, "all users of a host share one id", _NOT_SHOWN, decisive=False)
+        stack.differ(stack.origin, SHARED_USER_ID, _NOT_SHOWN, decisive=False)
 
 
 def _start_with_founder(stack: Stack) -> None:
