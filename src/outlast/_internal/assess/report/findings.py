@@ -6,7 +6,14 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from outlast._internal.assess.report.duties import without_duty_reasons
-from outlast._internal.assess.report.labels import FINDING_TITLES, NOT_COUNTED, is_simulated, proof_text
+from outlast._internal.assess.report.labels import (
+    FINDING_TITLES,
+    NOT_COUNTED,
+    VERIFIED_ON_SELECTION,
+    has_fix_passed_selection,
+    is_simulated,
+    proof_text,
+)
 from outlast._internal.assess.report.shared_causes import group_by_cause, merge
 from outlast._internal.assess.report.wording import count, seconds, sentence
 from outlast._internal.results.history.assessment import AssessedFinding, Assessment, FindingKind, TriedRemedy
@@ -30,6 +37,7 @@ class FindingEntry:
             shown under the recommended change.
         advice: The advice for the user's program, without the parts that an earlier finding shows.
         summary: The summary, without the reasons that the matrix of duties shows.
+        has_passed_selection: Whether the tests that ``--only`` selects have passed with the recommended change.
     """
 
     number: int
@@ -43,6 +51,7 @@ class FindingEntry:
     is_recommendation: bool
     advice: str = ""
     summary: str = ""
+    has_passed_selection: bool = False
 
     @property
     def proof(self) -> str:
@@ -52,7 +61,9 @@ class FindingEntry:
         """
         remedy = self.finding.remedy
         if remedy is None or not remedy.verified:
-            return "NOT verified"
+            return (
+                VERIFIED_ON_SELECTION if self.is_recommended and self.has_passed_selection else "NOT verified"
+            )
         is_part = self.is_recommended and bool(remedy.settings) and not self.is_recommendation
         return (
             "verified with the rest of the change"
@@ -156,6 +167,7 @@ def finding_entries(assessment: Assessment, *, merges: bool = True) -> list[Find
                 is_recommendation=bool(fix) and fix == recommended,
                 advice=advice[number - 1],
                 summary=without_duty_reasons(finding.summary, assessment.coverage),
+                has_passed_selection=has_fix_passed_selection(assessment),
             )
         )
     return entries

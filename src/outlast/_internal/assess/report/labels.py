@@ -5,9 +5,11 @@ from __future__ import annotations
 from typing import Final
 
 from outlast._internal.results.history.assessment import AssessedFinding, Assessment, FindingKind, TriedRemedy
+from outlast._internal.results.history.coverage import RECOVERY, SECOND_LOSS, SITES, TOUR, groups_of
 
 NOT_COUNTED: Final = "not counted"
 """The mark of a finding that has an excuse."""
+VERIFIED_ON_SELECTION: Final = "verified only on the selected tests"
 FINDING_TITLES: Final = {
     FindingKind.LOST_WRITES: "Data loss",
     FindingKind.TWO_WRITERS: "Split brain",
@@ -56,3 +58,18 @@ def proof_text(remedy: TriedRemedy) -> str:
     if not remedy.verified:
         return "NOT verified"
     return "settings verified, patch not" if remedy.settings_only else "verified"
+
+
+def selected_tests(assessment: Assessment) -> set[str]:
+    """Return the names in ``--only``, with each group replaced by the steps that the assessment mentions."""
+    names = [failure.name for failure in assessment.tested] + [cell.step for cell in assessment.coverage]
+    steps = [name for name in names if set(groups_of(name)).intersection(assessment.only)]
+    groups = {TOUR, RECOVERY, SECOND_LOSS, SITES}.union(*map(groups_of, steps))
+    return {*assessment.only, *steps} - {*groups, *assessment.not_selected}
+
+
+def has_fix_passed_selection(assessment: Assessment) -> bool:
+    """Return whether each failure scenario that ``--only`` selects has passed with the recommended change."""
+    after = assessment.tested_with_fix
+    is_complete = {failure.name for failure in after} >= selected_tests(assessment)
+    return bool(assessment.only) and is_complete and not any(failure.fails_with for failure in after)

@@ -9,7 +9,12 @@ from typing import Final, Literal
 
 from outlast._internal.assess.report.exceptions import listed_failures
 from outlast._internal.assess.report.findings import by_cause, by_severity, fails, is_intended_wait
-from outlast._internal.assess.report.labels import proof_text, tested_failures_passed
+from outlast._internal.assess.report.labels import (
+    VERIFIED_ON_SELECTION,
+    has_fix_passed_selection,
+    proof_text,
+    tested_failures_passed,
+)
 from outlast._internal.assess.report.open_differences import list_named
 from outlast._internal.assess.report.rollout_result import (
     describe_rollout,
@@ -20,7 +25,6 @@ from outlast._internal.assess.report.rollout_result import (
 from outlast._internal.assess.report.summary import (
     blocked_result,
     count_exceptions,
-    has_fix_passed_selection,
     overall_result,
 )
 from outlast._internal.assess.report.wording import count, listed, seconds, sentence
@@ -212,7 +216,7 @@ def count_results(assessment: Assessment) -> str:
 def describe_proof(remedy: TriedRemedy, assessment: Assessment) -> str:
     """Return a phrase that states how much of the assessment's recommended change was verified."""
     if not remedy.verified and has_fix_passed_selection(assessment):
-        return "verified only on the selected tests"
+        return VERIFIED_ON_SELECTION
     return proof_text(remedy)
 
 

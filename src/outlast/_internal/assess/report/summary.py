@@ -15,7 +15,12 @@ from outlast._internal.assess.report.exceptions import (
     remaining_risks,
 )
 from outlast._internal.assess.report.findings import by_cause, by_severity, fails, is_intended_wait
-from outlast._internal.assess.report.labels import is_simulated, tested_failures_passed
+from outlast._internal.assess.report.labels import (
+    has_fix_passed_selection,
+    is_simulated,
+    selected_tests,
+    tested_failures_passed,
+)
 from outlast._internal.assess.report.open_differences import describe_all_named, list_named, list_open
 from outlast._internal.assess.report.rollout_result import (
     describe_rollout,
@@ -31,7 +36,6 @@ from outlast._internal.base.lab_differences import (
     how_to_accept,
 )
 from outlast._internal.results.history.assessment import AssessedFinding, Assessment, FindingKind
-from outlast._internal.results.history.coverage import RECOVERY, SECOND_LOSS, SITES, TOUR, groups_of
 from outlast._internal.results.history.duties import TAKES_OVER
 from outlast._internal.results.report.review import counted
 
@@ -76,18 +80,10 @@ def _omissions(assessment: Assessment) -> str:
         return ""
     if not assessment.only:
         return f"This leaves out {count(len(assessment.not_selected), 'test')} of the list."
-    selected = _selected(assessment)
+    selected = selected_tests(assessment)
     total = len(selected) + len(assessment.not_selected)
     covered = sum(failure.name in selected for failure in assessment.tested)
     return f"This covers only {covered} of the {total} tests." if covered else ""
-
-
-def _selected(assessment: Assessment) -> set[str]:
-    """Return the names in ``--only``, with each group replaced by the steps that the assessment mentions."""
-    names = [failure.name for failure in assessment.tested] + [cell.step for cell in assessment.coverage]
-    steps = [name for name in names if set(groups_of(name)).intersection(assessment.only)]
-    groups = {TOUR, RECOVERY, SECOND_LOSS, SITES}.union(*map(groups_of, steps))
-    return {*assessment.only, *steps} - {*groups, *assessment.not_selected}
 
 
 def overall_result(assessment: Assessment) -> str:
@@ -260,13 +256,6 @@ def _what_happened(finding: AssessedFinding, assessment: Assessment) -> str:
     if finding.kind is FindingKind.NO_FAILOVER and unpromoted:
         return f"did not fail over to {' or '.join(unpromoted)}"
     return _WHAT_HAPPENED[finding.kind]
-
-
-def has_fix_passed_selection(assessment: Assessment) -> bool:
-    """Return whether each failure scenario that ``--only`` selects has passed with the recommended change."""
-    after = assessment.tested_with_fix
-    is_complete = {failure.name for failure in after} >= _selected(assessment)
-    return bool(assessment.only) and is_complete and not any(failure.fails_with for failure in after)
 
 
 def _fixes(fixed: int, total: int) -> str:
