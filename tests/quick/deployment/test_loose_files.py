@@ -396,6 +396,12 @@ def test_containers_become_hosts_and_keep_their_mistakes(tmp_path: Path) -> None
             "etcd3 waits for a health check that may need etcd3 itself",
         ),
         (
+            "  app: {image: grafana/grafana}",
+            "  zk: {image: zookeeper:3.9, healthcheck: {test: zkServer.sh status}}\n"
+            "  etcd2: {image: etcd:3.5, depends_on: {zk: {condition: service_healthy}}}",
+            "ZooKeeper's health check",
+        ),
+        (
             'v3.5.1, command: "etcd',
             'v3.5.9, command: "sh -c etcd',
             "a container calls sh, which its image lacks",

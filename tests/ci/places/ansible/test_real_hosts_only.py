@@ -87,6 +87,18 @@ def test_a_required_watchdog_must_be_usable_after_a_reboot():
     ]
 
 
+@pytest.mark.parametrize("system", ["Debian", "Ubuntu"])
+def test_ubuntu_skips_softdog_in_a_list_of_modules(system):
+    tasks = f"""\
+- assert: {{that: ansible_distribution == '{system}'}}
+- modprobe: {{name: softdog, persistent: present}}
+- copy: {{content: 'KERNEL=="watchdog", OWNER="postgres"', dest: /etc/udev/rules.d/own.rules}}
+"""
+    write_project(tasks + DEPLOY, {TEMPLATE_FILE: f"{TEMPLATE}watchdog: {{mode: required}}\n"})
+    doubts = ["Ubuntu blacklists softdog, so a boot skips it in a list of modules"]
+    assert decisive(rendered()) == (doubts if system == "Ubuntu" else [])
+
+
 def test_a_task_that_installs_a_package_must_run_as_root():
     install = "{apt: {name: pgbouncer}, remote_user: deploy, become: %s}"
     assert differences_by_task(DEPLOY, [install % "true"]) == {}

@@ -64,6 +64,12 @@ def test_an_empty_directory_confirms_the_guess(prod):
     assert supplied_directories(stack, host) == [] and BACKUPS in directories_to_create(stack, host)
 
 
+def test_a_directory_that_systemd_creates_for_a_service_is_no_guess(prod):
+    unit = prod / "db1/etc/systemd/system/patroni.service"
+    unit.write_text(unit.read_text().replace("[Service]", "[Service]\nLogsDirectory=patroni"))
+    assert supplied_directories(*read_with(prod, "date >> /var/log/patroni/roles.log\n")) == []
+
+
 def test_a_script_that_creates_its_directory_gets_no_help(prod):
     assert BACKUPS not in directories_to_create(*read_with(prod, f"mkdir -p {BACKUPS}\n{COPY}"))
 

@@ -91,6 +91,10 @@ def test_a_job_that_its_scheduler_runs_is_not_doubted(files):
         ),
         ({"/etc/cron.d/job.cron": JOB}, "a file with a dot"),
         ({"/var/spool/cron/postgres": "@daily pgbackrest backup\n"}, "only from /var/spool/cron/crontabs"),
+        (
+            {"/var/spool/cron/crontabs/postgres": "@daily postgres pgbackrest backup\n"},
+            "no field for the user",
+        ),
         ({"/etc/cron.daily/job.sh": SCRIPT}, "run-parts skips a file with such a name"),
         ({"/etc/cron.daily/job": SCRIPT, "/etc/crontab": "SHELL=/bin/sh\n"}, "no line of /etc/crontab"),
         ({**RED_HAT, CRONTAB: JOB.strip()}, "cron ignores it, because line 1"),

@@ -261,6 +261,20 @@ def test_a_service_needs_its_directories_to_start(doubts, lines, lacking):
     assert doubts({DROP_IN: f"[Service]\n{lines}"}) == ([f"your files lack {lacking}"] if lacking else [])
 
 
+@pytest.mark.parametrize(
+    ("line", "is_doubted"),
+    [
+        ("RequiresMountsFor=/var/lib/postgresql/15", False),
+        ("After=var-lib-postgresql.mount", False),
+        ("RequiresMountsFor=/srv", True),
+        ("After=remote-fs.target", True),
+    ],
+)
+def test_a_unit_must_wait_for_the_very_disk_that_has_nofail(doubts, line, is_doubted):
+    found = doubts({"etc/fstab": "/dev/sdb /var/lib/postgresql xfs nofail 0 2", DROP_IN: f"[Unit]\n{line}"})
+    assert found == ["a boot may start PostgreSQL before /var/lib/postgresql is mounted"] * is_doubted
+
+
 def test_a_given_directory_lets_its_service_start(doubts):
     assert doubts({DROP_IN: "[Service]\nWorkingDirectory=/opt/ha", "opt/ha/.keep": ""}) == []
 

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from typing import Final, NamedTuple
 
 from outlast._internal.deployment.commands import code_of
+from outlast._internal.deployment.formats.units import Unit
 from outlast._internal.deployment.hosts import FIRST_BOOT, Stack, StackHost
 from outlast._internal.deployment.services import SERVERS, services_at_boot
 from outlast._internal.deployment.stack.facts import host_facts
@@ -17,6 +18,7 @@ from outlast._internal.places.as_written.production.archive import is_inside
 from outlast._internal.places.as_written.production.host_gates import NOT_OBEYED
 
 _FSTAB: Final = "/etc/fstab"
+_NOT_AT_BOOT: Final = "the lab has its files at once, but a boot leaves it unmounted; remove noauto"
 _OF_EVERY_TYPE: Final = (
     r"defaults|r[ow]|(no)?(auto|exec|dev|suid|user)|users|owner|_netdev|nofail|no(dir)?atime|(rela|lazy|stricta)time"
     r"|a?sync|dirsync|seclabel|r?bind|(def|fs|root)?context=\S+|comment=\S+|x-\S+"
@@ -65,7 +67,8 @@ def note_mounts(stack: Stack, host: StackHost) -> None:
         doubt = _limit_on_cluster(mount, data, scripts)
         holds_data = any(is_inside(path, [mount.point]) for path in data)
         if doubt := doubt or _failure_of(mount, is_needed=holds_data):
-            stack.differ(host.origin_of(_FSTAB), doubt, NOT_OBEYED, line=mount.line)
+            lab = _NOT_AT_BOOT if "noauto" in mount.options else NOT_OBEYED
+            stack.differ(host.origin_of(_FSTAB), doubt, lab, line=mount.line)
         elif holds_data and not _is_awaited(host, mount):
             yours = f"a boot may start PostgreSQL before {mount.point} is mounted"
             lab = f"a lab's data is there at once; add RequiresMountsFor={mount.point} to the unit"
@@ -77,8 +80,17 @@ def _is_awaited(host: StackHost, mount: _Mount) -> bool:
     if mount.options.isdisjoint(("nofail", "_netdev")) or any(map(_ORDERS_UNIT.match, mount.options)):
         return True
     servers = [own for own in services_at_boot(host) if own.program in SERVERS and own.has_own_unit]
-    stated = (" ".join(own.unit.all("RequiresMountsFor", "After")) for own in servers)
-    return all(re.search(r"(^| )/|\.mount\b|remote-fs", text) for text in stated)
+    return all(_starts_after(server.unit, mount) for server in servers)
+
+
+def _starts_after(unit: Unit, mount: _Mount) -> bool:
+    required = " ".join(unit.all("RequiresMountsFor")).split()
+    if any(is_inside(path, [mount.point]) for path in required):
+        return True
+    name = mount.point.strip("/").replace("-", r"\x2d").replace("/", "-")
+    earlier = " ".join(unit.all("After")).split()
+    # With nofail, a target does not wait for its mount.
+    return f"{name}.mount" in earlier or ("remote-fs.target" in earlier and "nofail" not in mount.options)
 
 
 def _mounts(host: StackHost) -> Iterator[_Mount]:

@@ -39,9 +39,15 @@ def note_service_rights(stack: Stack, service: HostService) -> None:
         stack.differ(file, yours, "the lab sends the output elsewhere; create the directory with tmpfiles.d")
     if user in ("root", "0"):
         return
-    for action in (*_closed_files(service), *_low_ports(service), *_signals(service)):
-        yours = f"{unit.name}.service {action} as {user}, but that needs root"
-        stack.differ(file, yours, "the lab allows it")
+    actions = {
+        f"give {user} the directory, with RuntimeDirectory or in tmpfiles.d": _closed_files(service),
+        "use a port above 1023": _low_ports(service),
+        "use sudo": _signals(service),
+    }
+    for remedy, own in actions.items():
+        for action in own:
+            yours = f"{unit.name}.service {action} as {user}, but that needs root"
+            stack.differ(file, yours, f"the lab allows it; {remedy}")
 
 
 def _early_output_files(service: HostService) -> Iterator[str]:

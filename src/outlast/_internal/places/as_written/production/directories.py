@@ -104,7 +104,7 @@ class SuppliedDirectory(Documented):
     def as_used(self) -> LabDifference:
         """Return the difference for a run that used the directory."""
         user = "a command" if self.commands_in else "a service"
-        return self._difference(f"{user} used the lab's stand-in; {self._remedy}", is_used=True)
+        return self._difference(f"the lab created it, and {user} used it; {self._remedy}", is_used=True)
 
     @property
     def _remedy(self) -> str:
@@ -218,6 +218,8 @@ def _unconfirmed(stack: Stack, host: StackHost, mentions: Sequence[DirectoryMent
     existing = [*host.files, *host.empty_directories, postgres_home(host), *filled_by_programs]
     existing += [*directories_created(host.text(FIRST_BOOT)), *shared_directories(stack)]
     existing += [*observed_directories(stack, host), *_made_at_boot(host)]
+    for service in services_at_boot(host):
+        existing += own_directories(service.unit)
     for timer in timers_of(host):
         existing += own_directories(timer.service) if timer.service else ()
     for path in dict.fromkeys(mention.directory for mention in mentions):

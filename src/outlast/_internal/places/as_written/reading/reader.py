@@ -71,7 +71,7 @@ from outlast._internal.review.next_steps import naming_next_steps
 
 _OWN_SUBNET: Final = "169.254.77.0/24"
 """The subnet of the lab's bridge. It is link-local, so that it does not collide with the user's addresses."""
-_NOT_SHOWN: Final = "the lab enforces no file ownership, sudo rules, SSH keys, certificates or firewalls"
+_NOT_SHOWN: Final = "the lab enforces no file ownership, SSH keys, certificates or firewalls"
 
 
 def stack_of(spec: ClusterSpec) -> Stack:

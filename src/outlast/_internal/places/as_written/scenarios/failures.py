@@ -333,7 +333,7 @@ class StackFailures(FailureCatalog):
             )
         else:
             yield UntestedItem(
-                "Mistakes in file ownership, sudo rules, SSH keys, certificates and firewalls",
+                "Mistakes in file ownership, SSH keys, certificates and firewalls",
                 "the lab's hosts allow everything; `outlast collect` logs in to yours, and checks these without "
                 "changing anything",
             )
