@@ -19,7 +19,7 @@ from outlast._internal.lab.interfaces.assessment import FailureMode
 from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.results.history.assessment import FindingKind, SimulationEffort, UntestedItem
 
-WHAT: Final = "A search for further faults, in a fast model of the cluster"
+WHAT: Final = "A search for further faults, in a simulation of the cluster"
 SECONDS_MIN: Final = 4.0
 """The shortest useful search, in seconds. A shorter search would spend all its time starting processes."""
 OVERRUN: Final = 1.25

@@ -157,3 +157,10 @@ def test_a_duty_is_worse_if_it_fails_or_takes_longer_but_not_if_it_has_yet_to_ru
         "takes over (db1)": "downtime rises from 21.4 s to 40.0 s",
         "rejoins (db1)": "FAIL, pg_rewind failed",
     }
+
+
+def test_a_report_defines_only_the_terms_that_it_uses():
+    plain = failing_assessment()
+    guessed = replace(plain, tested=(replace(SWITCHOVER, guesses=("the lab supplied HOST/etc/hosts",)),))
+    assert "HOST stands for" not in printed(print_assessment, plain)
+    assert "HOST stands for" in printed(print_assessment, guessed)

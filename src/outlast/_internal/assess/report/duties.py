@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from outlast._internal.assess.report.wording import listed, seconds, sentence
-from outlast._internal.results.history.coverage import WHOLE_CLUSTER, HostDuty
+from outlast._internal.results.history.coverage import BY_OPERATOR, NEEDS_HOSTS, WHOLE_CLUSTER, HostDuty
 from outlast._internal.results.history.duties import (
     CATCHES_UP,
     FOLLOWS,
@@ -73,12 +73,19 @@ def explain_cells(matrix: DutyMatrix) -> str:
     """Return a sentence for each kind of cell in a matrix that does not explain itself."""
     sentences = []
     cells = [cell for row in matrix.rows.values() for cell in row.values()]
-    if any(cell.state == "proved" and cell.downtime_s is not None for cell in (*cells, *matrix.shared)):
+    shown = [*cells, *matrix.shared]
+    if any(cell.state == "proved" and cell.downtime_s is not None for cell in shown):
         sentences.append("A time means that the check passed, and that the clients were down for that long.")
     if len(cells) < len(matrix.rows) * len(matrix.hosts):
         sentences.append(
             "A dash means that the check does not apply, or that a similar host was tested instead."
         )
+    if any(cell.label == BY_OPERATOR for cell in shown):
+        sentences.append(
+            f'"{BY_OPERATOR.capitalize()}" means that Outlast ran the commands that a person would have to.'
+        )
+    if any(cell.label.startswith(NEEDS_HOSTS) for cell in shown):
+        sentences.append(f'"{NEEDS_HOSTS.capitalize()}" names the only hosts that offer the port.')
     return " ".join(sentences)
 
 

@@ -37,6 +37,7 @@ from outlast._internal.assess.report.losses import describe_losses
 from outlast._internal.assess.report.open_differences import describe_named, list_named
 from outlast._internal.assess.report.setbacks import setback_lines, summarize_setbacks
 from outlast._internal.assess.report.suspects import group_suspects
+from outlast._internal.assess.report.terms import DEFINITIONS
 from outlast._internal.assess.report.worst_figures import worst_figures
 from outlast._internal.postgres.editing.diff import CONTEXT_LINES
 from outlast._internal.postgres.editing.setting_words import describe_cluster
@@ -85,6 +86,7 @@ def _render(assessment: Assessment, runs: PageRuns) -> str:
         before_after=before_after(assessment),
         notes_on_guesses=notes_on_guesses,
         duties=duties,
+        terms=DEFINITIONS.values(),
         losses=describe_losses(assessment.coverage, assessment.tested),
         comparison=comparison,
         setbacks=setback_lines(assessment),

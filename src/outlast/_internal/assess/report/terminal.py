@@ -64,6 +64,7 @@ from outlast._internal.assess.report.summary import (
 )
 from outlast._internal.assess.report.summary_table import add_summary_table, cell_span, marked
 from outlast._internal.assess.report.suspects import list_evidence
+from outlast._internal.assess.report.terms import define_terms
 from outlast._internal.assess.report.with_fix import (
     apply_command,
     cell_with_fix,
@@ -94,6 +95,7 @@ def print_assessment(console: Console, assessment: Assessment, *, verbose: bool 
     """Print an assessment. ``verbose`` adds timelines, the diff of each fix, and the commands for reruns."""
     out = Lines(console, 3, _LABEL_WIDTH)
     _full_report(out, assessment, verbose)
+    out.prose(define_terms(out.plain_text), "dim")
     if Path(assessment.page).is_file():
         out.line(("Page: ", "dim"), (assessment.page, ""))
     if verbose and assessment.replay:
@@ -108,6 +110,7 @@ def markdown(assessment: Assessment) -> str:
     """Return the report for the summary of a CI job."""
     out = MarkdownLines()
     _full_report(out, assessment, verbose=False)
+    out.prose(define_terms(out.text()))
     if assessment.page:
         out.prose(f"The timeline and the logs of each run are in {assessment.page}.")
     return out.text()

@@ -16,7 +16,7 @@ from outlast._internal.drill.run.entry_downtime import EntryDowntimes
 from outlast._internal.drill.run.unaided import confirmation_s
 from outlast._internal.lab.interfaces.base import Cluster
 from outlast._internal.lab.interfaces.features import ClientEntry, ShowsFeatures
-from outlast._internal.results.history.coverage import WHOLE_CLUSTER, HostDuty
+from outlast._internal.results.history.coverage import NEEDS_HOSTS, WHOLE_CLUSTER, HostDuty
 from outlast._internal.results.history.duties import ARCHIVES, Duty
 from outlast._internal.results.history.features import FeatureKind, FeatureState, duty_of
 from outlast._internal.results.history.history import STEADY_S, FaultRecord
@@ -259,7 +259,7 @@ class FeatureDuties:
             if state.level and before.name in self._unprovable:
                 return replace(_duty(state, _WRITES_WERE_BLOCKED), is_testable=False)
             if state.level:
-                label = f"but needs {joined(sorted(set(entry.hosts)))}" if entry.hosts else ""
+                label = f"{NEEDS_HOSTS} {joined(sorted(set(entry.hosts)))}" if entry.hosts else ""
                 duty = _proof(state, label)
                 self.proved.add(before.name)
                 break

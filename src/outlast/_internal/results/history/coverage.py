@@ -38,6 +38,7 @@ _RECOVERY_STEPS: Final = (f"{TOUR}-rebuild-", f"{TOUR}-restore")
 
 _NOT_STORED: Final = cast("DutyKind", None)
 
+NEEDS_HOSTS: Final = "but needs"
 BY_OPERATOR: Final = "by an operator"
 BY_RUNBOOK: Final = "by the runbook"
 NO_BACKUP: Final = "there is no backup to restore"

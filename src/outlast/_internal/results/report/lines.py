@@ -48,6 +48,10 @@ class Lines:
     def height(self) -> int:
         return sum(segment.text == "\n" for segment in self._segments)
 
+    @property
+    def plain_text(self) -> str:
+        return "".join(segment.text for segment in self._segments)
+
     def line(self, *spans: Span) -> None:
         """Add one line without wrapping it."""
         self._segments += [Segment(literal(text), Style.parse(style or "none")) for text, style in spans]

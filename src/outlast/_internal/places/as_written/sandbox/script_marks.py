@@ -133,7 +133,7 @@ def _add_lookups(host: StackHost, configuration: str) -> None:
 
 def _replace_script(host: StackHost, path: str, text: str) -> None:
     file = host.files[path]
-    lab = "the lab's copies report each command that they run"
+    lab = "the lab logs each command that they run"
     traced = LabDifference(file=file.origin, yours=TRACED_SCRIPTS, lab=lab, decisive=False)
     host.change(path, replace(file, content=text.encode()), traced)
 

@@ -302,9 +302,7 @@ class StackFailures(FailureCatalog):
     def untested(self) -> Iterator[UntestedItem]:
         """Yield what the assessment does not test, including what the lab's sandboxed hosts cannot reproduce."""
         if not self._can_switch:
-            yield UntestedItem(
-                "A planned switchover", "write your runbook as a drill with the action command"
-            )
+            yield UntestedItem("A planned switchover", "put your runbook's commands in a drill")
         yield from self._services.untested()
         if isinstance(cut_off := backup_cut_off(self), UntestedItem):
             yield cut_off
@@ -315,12 +313,12 @@ class StackFailures(FailureCatalog):
         if not self.restarts_postgres:
             yield UntestedItem(
                 "Your own way of bringing back a node whose PostgreSQL stays down",
-                "the rebuild test copies the primary's data; write your runbook as a drill with the action command",
+                "the rebuild test copies the primary's data; put your runbook's commands in a drill",
             )
         if BackupPlan.of(stack_of(self.spec)).tool:
             yield UntestedItem(
                 "A procedure for a restore that is neither a bootstrap method nor a script that takes only the time",
-                "the restore test goes by the manuals; write yours as a drill with the action command",
+                "the restore test goes by the manuals; put your own commands in a drill",
             )
         yield from (item for item in super().untested() if item != UNTESTED_BACKUPS)
 

@@ -49,7 +49,7 @@ class StackProgramCatalog(ProgramCatalog):
             reason = "repmgr's switchover does not run promote_command, so it may not move your clients"
         else:
             return self._failure("switchover", SWITCHOVER, action("switchover"))
-        return UntestedItem(SWITCHOVER, f"{reason}; write your runbook as a drill with the action command")
+        return UntestedItem(SWITCHOVER, f"{reason}; put your runbook's commands in a drill")
 
     def _clients_find_primary(self) -> bool:
         """Return whether health checks or a list of servers lead to a new primary, rather than a script."""

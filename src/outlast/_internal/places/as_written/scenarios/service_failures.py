@@ -176,7 +176,7 @@ class ServiceFailures:
     def untested(self) -> Iterator[UntestedItem]:
         """Yield the untested cases: reboots, and the programs that no test kills."""
         if reason := self._runbook_reason():
-            advice = f"{reason}; write your runbook as a drill with host_shutdown and the action command"
+            advice = f"{reason}; put the reboots and your runbook's commands in a drill"
             yield UntestedItem("A rolling reboot of the database hosts", advice)
         if daemons := running(self._stack, "repmgrd"):
             yield UntestedItem(
