@@ -82,7 +82,7 @@ def explain_cells(matrix: DutyMatrix) -> str:
         )
     if any(cell.label == BY_OPERATOR for cell in shown):
         sentences.append(
-            f'"{BY_OPERATOR.capitalize()}" means that Outlast ran the commands that a person would have to.'
+            f'"{BY_OPERATOR.capitalize()}" means that Outlast ran commands that a person must run.'
         )
     if any(cell.label.startswith(NEEDS_HOSTS) for cell in shown):
         sentences.append(f'"{NEEDS_HOSTS.capitalize()}" names the only hosts that offer the port.')

@@ -352,9 +352,8 @@ def _finding(out: Lines, entry: FindingEntry, assessment: Assessment, verbose: b
         if not isinstance(out, MarkdownLines):  # a CI job's files are gone, but its page has the output
             out.command("Output", finding.store and f"{finding.store}/{OUTPUT_FILE}")
     elif finding.remedy is None:
-        out.field(
-            "No fix", sentence(finding.no_remedy) if entry.fails or finding.remaining_risk or verbose else ""
-        )
+        if entry.fails or finding.remaining_risk or verbose:
+            out.field("Advice", sentence(finding.no_remedy))
     else:
         _settings(out, "Fix", finding.remedy, entry.proof, assessment.manager_of_files)
         _fix(out, entry, finding.remedy, verbose)

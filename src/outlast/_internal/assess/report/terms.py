@@ -7,7 +7,7 @@ from typing import Final
 
 DEFINITIONS: Final = {
     r"\blab\b": "A lab is a temporary cluster that Outlast runs for a test, in place of yours.",
-    r"\bdrills?\b": "A drill is one test in a YAML file, with its faults and commands. The command outlast drill runs it.",
+    r"\bdrills?\b": "A drill is a YAML file with one test's faults and commands, which 'outlast drill' runs.",
     r"\bHOST/": "HOST stands for a host's directory among the files that you passed to Outlast.",
 }
 
