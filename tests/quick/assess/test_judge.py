@@ -275,7 +275,7 @@ def test_a_shortened_list_has_a_verdict_only_on_what_ran():
         ({"excluded": (excluded,)}, "it is not allowed"),
         (
             {"feature_duties": other.duties},
-            "only the tests in which each node takes over check this, and none of them ran",
+            "only the tests in which each node takes over check this, and none got that far",
         ),
     ):
         assert coverage_of(replace(state.plan, **changes), state.cases)[2:] == (

@@ -35,7 +35,8 @@ def coverage_of(plan: RunnablePlan, cases: Sequence[FailureCase]) -> tuple[HostD
             duties.append(replace(duty, reason=reason, is_testable=False, risks=()))
         elif duty.task not in seen:
             reason = (
-                duty.reason or "only the tests in which each node takes over check this, and none of them ran"
+                duty.reason
+                or "only the tests in which each node takes over check this, and none got that far"
             )
             duties.append(replace(duty, reason=reason, is_accepted=is_excused))
     # A port or a slot belongs to the whole cluster, until a host is blamed for its failure.

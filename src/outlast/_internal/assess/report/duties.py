@@ -186,8 +186,9 @@ def duty_counts(coverage: Sequence[HostDuty]) -> str:
         "failed": sum(not cell.is_accepted for cell in failed),
         "unusable": sum(not cell.is_accepted for cell in unusable),
         "accepted": sum(cell.is_accepted for cell in (*failed, *unusable)),
-        "untested": sum(cell.is_testable for cell in untested),
-        "impossible to test on this cluster": sum(not cell.is_testable for cell in untested),
+        "untested": len(untested),
     }
     counts = [f"{number} {state}" for state, number in numbers.items() if number]
+    if impossible := sum(not cell.is_testable for cell in untested):
+        counts[-1] += f" (of which {impossible} cannot be tested on this cluster)"
     return f"The tests also check what each host must do: {', '.join(counts)}." if counts else ""

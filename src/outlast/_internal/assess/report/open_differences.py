@@ -67,7 +67,7 @@ def could_hide(difference: LabDifference) -> str:
 
 def describe_named(difference: LabDifference) -> str:
     """Return two sentences on a difference, with its line."""
-    return f"{difference.place}: {describe_change(difference)}. It could hide {could_hide(difference)}."
+    return f"{difference.place}: {describe_change(difference)}. That difference could hide {could_hide(difference)}."
 
 
 def describe_all_named(differences: Sequence[LabDifference]) -> list[str]:

@@ -379,7 +379,7 @@ def check_fencing_threshold(deployment: Deployment) -> Iterator[Problem]:
     severity="warning",
     summary="conninfo has no keepalives_idle, and repmgrd queries the primary without a timeout",
     consequence="If the primary hangs, repmgrd hangs too, and no failover happens, even once that host is off. With "
-    "monitoring_history, its session writes, so hung storage is enough.",
+    "monitoring_history, repmgrd also writes to the primary, so it hangs even if only the storage does.",
     correction="Add keepalives_idle=5 keepalives_interval=2 and, from PostgreSQL 12, a tcp_user_timeout of at most "
     "10000. Have your monitoring try a write, and power off a primary on which that hangs.",
     cost="repmgrd must reconnect after a network fault of 10 s.",
