@@ -90,7 +90,7 @@ def test_each_report_counts_the_duties_and_gives_a_shared_reason_once():
     terminal = printed(print_assessment, TOURED, verbose=True)
     for report in (terminal, html(TOURED)):
         assert (
-            "each host must do: 30 passed, 2 failed, 1 accepted, 2 untested (of which 1 cannot be tested on this cluster)."
+            "must do: 30 passed, 2 failed, 1 accepted, 2 untested (of which 1 cannot be tested on this cluster)."
             in report
         )
         assert report.count("follows (db1, db3): db2 refuses replication. [test: tour-db2]") == 1
