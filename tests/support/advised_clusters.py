@@ -14,6 +14,7 @@ STOP_COMMAND = "sudo systemctl stop postgresql@15-main"
 _SERVER = "etc/postgresql/15/main"
 _REPMGR_HOST = {
     "etc/systemd/system-preset/50-stack.preset": "enable postgresql.service\nenable repmgrd.service\n",
+    "etc/sudoers.d/postgres": "postgres ALL=(root) NOPASSWD: /usr/bin/systemctl stop postgresql@15-main\n",
     "etc/repmgr.conf": """\
 node_id={number}
 node_name='{name}'

@@ -123,6 +123,7 @@ def repmgr_with_address(parent: Path) -> Path:
     shutil.rmtree(files / "pool")
     edit(files, "hosts", "192.0.2.20 pool", "192.0.2.100 db-vip")
     put(files, "etc/repmgr/take-address.sh", _TAKE_ADDRESS)
+    put(files, "etc/sudoers.d/address", "postgres ALL=(root) NOPASSWD: /usr/sbin/ip, /usr/bin/arping\n")
     put(files, "etc/repmgr/promote.sh", "#!/bin/sh\nexec repmgr -f /etc/repmgr.conf standby promote\n")
     edit(files, "db?/etc/repmgr.conf", "promote.sh'", "promote.sh && /etc/repmgr/take-address.sh'")
     with (files / "db1/etc/first-boot.sh").open("a") as first_boot:

@@ -17,7 +17,7 @@ from schemathesis import checks
 
 from outlast._internal.systems.pgpool.pcp import setting_values
 from outlast._internal.systems.pgpool.rest import balancer as acts
-from outlast._internal.systems.pgpool.rest.app import ALGORITHM, PREFIX, Login, make_app
+from outlast._internal.systems.pgpool.rest.app import PREFIX, Login, make_app, signing_key
 from outlast._internal.systems.pgpool.rest.balancer import Balancer
 
 LOGIN = Login("admin", "open sesame", "s" * 48)
@@ -190,7 +190,7 @@ def test_a_forged_expired_or_unsigned_token_is_rejected(api: Api) -> None:
         ({"sub": "admin", "exp": 1}, LOGIN.secret),
         ({"sub": "admin"}, LOGIN.secret),
     ):
-        token = jwt.encode(claims, secret, algorithm=ALGORITHM)
+        token = jwt.encode(claims, signing_key(secret))
         assert api.ask("GET", "/nodes", headers={"Authorization": f"Bearer {token}"})[0] == 401
     unsigned = jwt.encode({"sub": "admin", "exp": 2**31}, "", algorithm="none")
     assert api.ask("GET", "/nodes", headers={"Authorization": f"Bearer {unsigned}"})[0] == 401
@@ -252,7 +252,7 @@ def test_other_machines_web_pages_and_bad_tokens_are_never_admitted(
 POOL = FakePool()
 HERE = make_app(Balancer("lb", POOL, POOL, POOL), LOGIN)
 SCHEMA = schemathesis.openapi.from_asgi("/openapi.json", HERE).exclude(path=f"{PREFIX}/control/stop")
-TOKEN = jwt.encode({"sub": LOGIN.user, "exp": 2**31}, LOGIN.secret, algorithm=ALGORITHM)
+TOKEN = jwt.encode({"sub": LOGIN.user, "exp": 2**31}, signing_key(LOGIN.secret))
 
 
 @SCHEMA.parametrize()

@@ -13,7 +13,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
 EXAMPLE = CHECKOUT / "examples/patroni-keepalived"
 
 
-def power_off(directory, stack, *steps):
+def power_off(directory, stack, *steps, options=()):
     """Return the report of a light drill, whose limit leaves room for a busy machine."""
     timeline = [{"at": 3, "fault": "host_power_off", "on": "primary", "heal": "after_failover"}, *steps]
     checks = {"leader_changes": 1, "outage_s": 120, "replicas_equal": True}
@@ -24,6 +24,7 @@ def power_off(directory, stack, *steps):
         str(directory / "drill.json"),
         "--system",
         str(stack),
+        *options,
         "--json",
         user="ordinary",
         timeout_s=400,

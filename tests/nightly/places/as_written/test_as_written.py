@@ -10,6 +10,8 @@ from program import outlast
 from skips import needs
 from tests.ci.places.as_written.test_as_written import EXAMPLE, power_off
 
+from outlast._internal.base.lab_differences import name_of
+
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
 STACKS = CHECKOUT / "tests/support/stacks"
 
@@ -41,7 +43,8 @@ def test_each_host_runs_its_own_version_of_patroni(tmp_path, monkeypatch):
     (stack / "versions.txt").write_text("".join(lines))
     with (stack / "db3/etc/systemd/system/patroni.service").open("a") as unit:
         unit.write("[Service]\nType=notify\n")
-    done = power_off(tmp_path, stack)
+    library = name_of("with Type=notify, systemd kills a Patroni that lacks python3-systemd")
+    done = power_off(tmp_path, stack, options=("--set", f"accepted_differences={library}"))
     assert done.json["versions"]["Patroni"].startswith("2.1.7, 3.0.2, 4.")
 
 

@@ -36,6 +36,7 @@ from outlast._internal.deployment.stack.named_directories import (
     is_at_or_above,
 )
 from outlast._internal.deployment.stack.used_files import with_called_scripts
+from outlast._internal.deployment.templates import TEMPLATES_FILE
 from outlast._internal.deployment.timers import timers_of
 from outlast._internal.places.as_written.production.archive import archive_directories, shared_directories
 from outlast._internal.places.as_written.production.backup_jobs import job_units
@@ -262,7 +263,7 @@ def note_directories(stack: Stack) -> None:
 def _difference_before_run(stack: Stack, host: StackHost, directory: SuppliedDirectory) -> LabDifference:
     if stack.is_by_host and not directory.commands_in and _is_gone_after_boot(stack, host, directory.path):
         return directory.as_gone_after_boot()
-    is_playbook = Path(stack.origin).is_file()  # its tasks are searched for the directory instead
+    is_playbook = Path(stack.origin, TEMPLATES_FILE).exists()  # its tasks were searched when it was rendered
     if directory.stops_start and not is_playbook:
         return directory.as_needed_to_start()
     return directory.as_supplied()

@@ -133,9 +133,7 @@ def _signed_in(
             f"get a token from POST {PREFIX}/auth/login and send it in the Authorization: Bearer header",
         )
     try:
-        claims = jwt.decode(
-            given.credentials, login.secret, algorithms=[ALGORITHM], options={"require": ["exp", "sub"]}
-        )
+        claims = jwt.decode(given.credentials, signing_key(login.secret), options={"require": ["exp", "sub"]})
     except jwt.ExpiredSignatureError:
         raise ApiError(
             401, "the token has expired", f"get a new token from POST {PREFIX}/auth/login"
@@ -171,7 +169,7 @@ async def sign_in(request: Request, given: LoginCredentials) -> Token:
         )
     now = int(time.time())
     claims = {"sub": login.user, "iat": now, "exp": now + TOKEN_S}
-    return Token(access_token=jwt.encode(claims, login.secret, algorithm=ALGORITHM), expires_in=TOKEN_S)
+    return Token(access_token=jwt.encode(claims, signing_key(login.secret)), expires_in=TOKEN_S)
 
 
 async def status(_user: SignedIn, balancer: Asked) -> Status:
@@ -405,3 +403,8 @@ async def _on_our_fault(_request: Request, error: Exception) -> JSONResponse:
     return _error(
         500, f"internal server error: {type(error).__name__}", "see log/rest.log on the balancer's host"
     )
+
+
+def signing_key(secret: str) -> jwt.Key:
+    """Return the key that signs tokens. It accepts only those of ``ALGORITHM``."""
+    return jwt.Key.from_secret(secret, ALGORITHM)
