@@ -8,7 +8,7 @@ import os, queue, sys, threading, time
 from http.server import BaseHTTPRequestHandler, HTTPServer
 import psycopg
 
-KIND, db, accepted = sys.argv[1], None, queue.Queue()
+KIND, db, accepted, drops_next = sys.argv[1], None, queue.Queue(), False
 
 def store(number):
     global db
@@ -18,9 +18,19 @@ def store(number):
         if KIND == "expires":
             db.execute("DELETE FROM sales WHERE number < %s", [number - 20])
     except psycopg.Error:
-        print("dropped", number)
         db = None
     return db is not None
+
+def store_or_drop(number):
+    # A statement whose session ends may have committed, so drop the request after it.
+    global drops_next
+    if drops_next:
+        print("dropped", number)
+        drops_next = False
+        return True
+    while not store(number):
+        drops_next = True
+    return True
 
 def work():
     while True:
@@ -34,7 +44,8 @@ class Sales(BaseHTTPRequestHandler):
         number = int(self.path[1:])
         if KIND == "queues":
             accepted.put((time.monotonic() + 2, number))
-        self.send_response(202 if KIND == "queues" else 201 if store(number) or KIND == "drops" else 503)
+        handle = store_or_drop if KIND == "drops" else store
+        self.send_response(202 if KIND == "queues" else 201 if handle(number) else 503)
         self.end_headers()
 
 threading.Thread(target=work, daemon=True).start()
