@@ -3,6 +3,7 @@
 import shutil
 
 import pytest
+from advised_clusters import write_cluster
 from checkout import CHECKOUT
 
 from outlast._internal.places.as_written.guest.processes import _switches_user
@@ -284,22 +285,30 @@ def test_a_script_that_no_boot_runs_gives_nobody_the_watchdog(doubts):
     assert "your files set up a watchdog, but none lets postgres write to /dev/watchdog" in doubts(files)
 
 
-DHCP = {"etc/netplan/01.yaml": "network: {ethernets: {eth0: {dhcp4: true}}}"}
-
-
 @pytest.mark.parametrize(
     ("additions", "is_doubted"),
     [
         ({DROP_IN: "[Service]\nRestart=no"}, True),
         ({DROP_IN: "[Unit]\nAfter=network.target"}, True),
-        (DHCP, True),
-        (DHCP | {DROP_IN: "[Unit]\nWants=network-online.target\nAfter=network-online.target"}, False),
-        (DHCP | {DROP_IN: "[Service]\nRestartSec=5"}, False),
+        ({}, True),
+        ({DROP_IN: "[Unit]\nWants=network-online.target\nAfter=network-online.target"}, False),
+        ({DROP_IN: "[Service]\nRestartSec=5"}, False),
     ],
 )
 def test_a_service_that_binds_its_address_must_wait_for_the_network(doubts, additions, is_doubted):
     found = doubts(additions | {"etc/sysctl.d/99-own.conf": "net.ipv4.ip_nonlocal_bind = 0"})
     assert found == ["a boot may start patroni.service before the host has its address"] * is_doubted
+
+
+@pytest.mark.parametrize(("address", "is_doubted"), [("192.0.2.11", True), ("*", False)])
+def test_debians_own_unit_of_postgresql_does_not_wait_for_the_network(tmp_path, address, is_doubted):
+    root = write_cluster(tmp_path / "prod", "repmgr", "three")
+    server = root / "db1/etc/postgresql/15/main"
+    (server / "start.conf").write_text("auto\n")
+    with (server / "postgresql.conf").open("a") as settings:
+        settings.write(f"listen_addresses = '{address}'\n")
+    found = [own for own in read_stack([str(root)]).differences if "has its address" in own.yours]
+    assert {(own.file, own.decisive) for own in found} == ({("db1", True)} if is_doubted else set())
 
 
 POOLER = "etc/pgbouncer/pgbouncer.ini"

@@ -5,14 +5,12 @@ A lab's host has its address before its first service starts. Source: systemd.sp
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 from typing import Final
 
 from outlast._internal.base.lab_differences import LabDifference
-from outlast._internal.deployment.commands import code_of
 from outlast._internal.deployment.formats.addresses import host_and_port
-from outlast._internal.deployment.hosts import Stack, StackHost
+from outlast._internal.deployment.hosts import Stack
 from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.etcd import member_of
 from outlast._internal.deployment.model.patroni import local_config
@@ -22,13 +20,6 @@ from outlast._internal.deployment.services import HostService, services_at_boot
 _ONLINE: Final = "network-online.target"
 _REMEDY: Final = f"add Wants={_ONLINE} and After={_ONLINE}"
 _PACKAGES_THAT_WANT_IT: Final = ("etcd", "haproxy", "keepalived")
-_NETWORK_FILE: Final = re.compile(
-    r"/etc/(netplan|network|systemd/network|sysconfig/network-scripts|NetworkManager/system-connections)/.*"
-)
-_USES_DHCP: Final = re.compile(
-    r"""(?im)\bdhcp4: *(true|yes)|\binet dhcp|^BOOTPROTO=["']?dhcp|^DHCP *= *(yes|true|ipv4)"""
-    r"|^\[ipv4\][^[]*^method=auto"
-)
 
 
 def note_network_races(stack: Stack) -> None:
@@ -39,7 +30,7 @@ def note_network_races(stack: Stack) -> None:
         services = services_at_boot(host)
         for service in services:
             is_safe = _awaits_network(service, services) or _retries_for_good(service)
-            is_known = service.has_own_unit or (service.program == "postgres" and _uses_dhcp(host))
+            is_known = service.has_own_unit or service.program == "postgres"
             if is_known and not is_safe and _binds_own_address(stack, service):
                 stack.differences.append(_race_of(service))
 
@@ -52,11 +43,6 @@ def _race_of(service: HostService) -> LabDifference:
         lab=f"a lab's host has it at once; {_REMEDY}",
         is_guess=True,
     )
-
-
-def _uses_dhcp(host: StackHost) -> bool:
-    paths = filter(_NETWORK_FILE.fullmatch, host.files)
-    return any(_USES_DHCP.search(code_of(host.text(path))) for path in paths)
 
 
 def _awaits_network(service: HostService, services: list[HostService]) -> bool:
