@@ -16,6 +16,7 @@ from outlast._internal.experiments.campaigns.outcome import RunEnd
 from outlast._internal.lab.interfaces.registry import system
 from outlast._internal.results.checkers.availability.duties import duties_finding
 from outlast._internal.results.checkers.base import Evidence, Verdict, worst
+from outlast._internal.results.checkers.fault_effects import NO_FAULT
 from outlast._internal.results.history.coverage import HostDuty
 from outlast._internal.results.report.findings import CheckResult
 from outlast._internal.results.report.run_report import FaultReport, OpCounts
@@ -33,6 +34,7 @@ class Happening:
         obstacle: Why that step ended early.
         stalled: Whether Outlast's own load stalled briefly.
         failing_command: The index of the timeline's command that fails, or None.
+        has_fault: False if the run ended before its first fault.
     """
 
     lost: int = 0
@@ -49,6 +51,7 @@ class Happening:
     obstacle: str = ""
     stalled: bool = False
     failing_command: int | None = None
+    has_fault: bool = True
 
 
 def loses_without_sync(drill: DrillSpec, spec: ClusterSpec) -> Happening:
@@ -116,6 +119,8 @@ def report_of(drill: DrillSpec, run: Happening) -> RunEnd:
     commands = _commands_of(drill, run)
     if run.failing_command is not None:
         checks[0] = CheckResult("fault_effects", Verdict.FAIL, commands[-1].ending_evidence)
+    if not run.has_fault:
+        checks[0] = CheckResult("fault_effects", Verdict.INVALID, NO_FAULT, obstacle="steps-left-out")
     if run.stalled:
         checks.append(CheckResult("as_planned", Verdict.INVALID, "the load stalled", obstacle="overload"))
     if run.duties is not None:

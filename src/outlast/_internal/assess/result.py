@@ -33,6 +33,7 @@ from outlast._internal.base.wording import joined, sentence
 from outlast._internal.deployment.stack.patches import relative_name
 from outlast._internal.places.as_written.program_names import with_store_name
 from outlast._internal.results.checkers.causes.novelty import drop_bystanders
+from outlast._internal.results.checkers.fault_effects import NO_FAULT
 from outlast._internal.results.checkers.overload import NOT_BY_OVERLOAD
 from outlast._internal.results.history.assessment import (
     DOWNTIME_KINDS,
@@ -375,6 +376,9 @@ def _tested(case: FailureCase, runs: Sequence[RunOutcome]) -> TestedFailure:
     rto_s = case.objectives.rto_s
     is_judged = trial.judging(FindingKind.SLOW_RECOVERY) or any(_is_surely_late(case, run) for run in runs)
     if not trial.is_complete and not is_judged:
+        if all(run.gap == NO_FAULT for run in runs) and row.outage_ended and not row.acked_lost:
+            # An undisturbed cluster's figures would read as this test's result.
+            return replace(row, acked_lost=None, outage_s=None, meets_rpo=None, note=NO_FAULT)
         return replace(row, note=f"The downtime was not checked: {runs[-1].gap}")
     if (experiment.program or case.is_accepted_by_name) and not trial.is_complete and not row.fails_with:
         return replace(row, note=f"no verdict: {runs[-1].gap}")

@@ -203,7 +203,7 @@ def test_a_pass_says_what_the_lab_did_for_the_cluster():
 
 def test_a_brief_failure_shows_the_recovery_after_the_healing():
     assessment = replace(PASSING, tested=(replace(SWITCHOVER, outage_s=48.0, recovery_s=8.0),))
-    assert "at most 8.0 s after the fault had ended" in answer(assessment)
+    assert "downtime after a fault had ended was 8.0 s" in answer(assessment)
     note = "Only the downtime after the fault had ended counts in this test, and that was 8.0 s."
     assert f"48.0 s [a] [a] {note}" in " ".join(summary(assessment).split())
     assert "48.0\N{NO-BREAK SPACE}s <sup>[a]</sup>" in html(assessment) and note in html(assessment)

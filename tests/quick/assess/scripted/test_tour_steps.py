@@ -7,9 +7,12 @@ from duty_cells import duty_cell
 from scripted_labs import Happening, ScriptedLabs
 
 from outlast._internal.assess.report.exceptions import acceptance_notes
+from outlast._internal.assess.report.lead import headline
 from outlast._internal.assess.report.summary import answer
 from outlast._internal.assess.selection import FailureSelection
 from outlast._internal.lab.interfaces.registry import system
+from outlast._internal.results.history.coverage import NO_BACKUP, WHOLE_CLUSTER
+from outlast._internal.results.history.duties import RESTORES
 
 NO_ROUTE = duty_cell("a", "haproxy serves", "failed", "no route")
 REJOINED = duty_cell("a", "rejoins", "proved")
@@ -96,3 +99,11 @@ async def test_a_duty_that_the_lab_cannot_decide_keeps_its_reason_and_runs_once(
     result = await assess(labs(step))
     assert (result.verdict, len(runs)) == ("unknown", 1)
     assert [cell.reason for cell in result.coverage if cell.duty == "rejoins"] == ["the lab is too old"]
+
+
+async def test_a_restore_that_never_began_has_no_figures_and_blames_the_backup(assess):
+    no_backup = duty_cell(WHOLE_CLUSTER, RESTORES, "failed", f"{NO_BACKUP}: your job failed. It exited")
+    result = await assess(labs(lambda _: Happening(duties=[no_backup], has_fault=False)))
+    (step,) = (test for test in result.tested if test.name == "tour-a")
+    assert (result.verdict, step.acked_lost, step.outage_s) == ("fail", None, None)
+    assert headline(result) == "There is no backup to restore: your job failed."

@@ -75,7 +75,9 @@ def explain_cells(matrix: DutyMatrix) -> str:
     cells = [cell for row in matrix.rows.values() for cell in row.values()]
     shown = [*cells, *matrix.shared]
     if any(cell.state == "proved" and cell.downtime_s is not None for cell in shown):
-        sentences.append("A time means that the check passed, and that the clients were down for that long.")
+        sentences.append(
+            "A time means that the check passed, and that the clients which it watched were down for that long."
+        )
     if len(cells) < len(matrix.rows) * len(matrix.hosts):
         sentences.append(
             "A dash means that the check does not apply, or that a similar host was tested instead."

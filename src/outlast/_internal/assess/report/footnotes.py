@@ -37,13 +37,18 @@ class Footnotes:
             out.prose(note, "dim", (f"[{letter}] ", "dim"))
 
 
+def describe_recovery(recovery_s: float) -> str:
+    """Return how long an outage went on after its fault had ended."""
+    return f"less than {_BRIEF_S} s" if recovery_s < _BRIEF_S else seconds(recovery_s)
+
+
 def notes_on_downtime(failure: TestedFailure) -> tuple[str, ...]:
     """Return what a reader must know in order to compare a test's downtime with the RTO."""
     notes = [failure.note] if failure.note else []
     if failure.outage_s is not None and not failure.outage_ended and not notes:
         notes.append("The outage had not ended by itself when Outlast stopped waiting")
     if failure.recovery_s is not None and failure.outage_ended:
-        after = f"less than {_BRIEF_S} s" if failure.recovery_s < _BRIEF_S else seconds(failure.recovery_s)
+        after = describe_recovery(failure.recovery_s)
         notes.append(f"Only the downtime after the fault had ended counts in this test, and that was {after}")
     return tuple(notes)
 

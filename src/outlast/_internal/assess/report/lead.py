@@ -31,7 +31,7 @@ from outlast._internal.assess.report.wording import count, listed, seconds, sent
 from outlast._internal.assess.timeline import find_switchover_target
 from outlast._internal.deployment.titles import program_title
 from outlast._internal.results.history.assessment import AssessedFinding, Assessment, FindingKind, TriedRemedy
-from outlast._internal.results.history.coverage import HostDuty
+from outlast._internal.results.history.coverage import NO_BACKUP, HostDuty
 from outlast._internal.results.history.duties import TAKES_OVER
 
 _PROBLEMS: Final = {
@@ -95,12 +95,15 @@ def describe_finding(finding: AssessedFinding, assessment: Assessment) -> str:
             if find_failed_step(assessment.rollout)
             else sentence(finding.summary)
         )
-    harm = _describe_harm(finding, assessment)
+    trigger, harm = _describe_trigger(finding, assessment), _describe_harm(finding, assessment)
+    if finding.summary.startswith(f"{NO_BACKUP}: "):  # no restore began
+        trigger = f"{NO_BACKUP.capitalize()}:"
+        harm = _first_clause(finding.summary.removeprefix(f"{NO_BACKUP}: "))
     is_outage = finding.kind in (FindingKind.SLOW_RECOVERY, FindingKind.NO_FAILOVER)
     if is_outage and (problem := describe_problem(finding)):
         harm = f"{name_hop(finding)} {problem}, so {_describe_downtime(finding)}"
     frequency = f", in {finding.failed} of {finding.runs} runs" if finding.failed < finding.runs else ""
-    return sentence(f"{_describe_trigger(finding, assessment)} {harm}{frequency}")
+    return sentence(f"{trigger} {harm}{frequency}")
 
 
 def name_hop(finding: AssessedFinding) -> str:
@@ -157,8 +160,12 @@ def _describe_harm(finding: AssessedFinding, assessment: Assessment) -> str:
             return f"{subject} was down for {seconds(finding.outage_s)}"
     if kind is FindingKind.SLOW_RECOVERY and finding.outage_s is not None:
         return _describe_downtime(finding)
-    first = split_sentences(finding.summary)[0] if finding.summary else kind.value
-    clause = _shortened(first.removesuffix("."))
+    return _first_clause(finding.summary) if finding.summary else kind.value
+
+
+def _first_clause(text: str) -> str:
+    """Return a text's first sentence, in a form that fits into a headline."""
+    clause = _shortened(split_sentences(text)[0].removesuffix("."))
     is_plain_word = clause.partition(" ")[0] in ("A", "An", "The", "Two", "Your", "Writes", "Clients")
     return clause[0].lower() + clause[1:] if is_plain_word else clause
 

@@ -15,6 +15,7 @@ from outlast._internal.assess.report.exceptions import (
     remaining_risks,
 )
 from outlast._internal.assess.report.findings import by_cause, by_severity, fails, is_intended_wait
+from outlast._internal.assess.report.footnotes import describe_recovery
 from outlast._internal.assess.report.labels import (
     has_fix_passed_selection,
     is_simulated,
@@ -224,7 +225,7 @@ def _survival(assessment: Assessment) -> Iterator[str]:
         what = "downtime" if is_longest else "downtime that counts"
         yield f"{'otherwise, ' if excepted else ''}the longest {what} was {seconds(max(counted_s))}"
     elif recoveries_s := [failure.recovery_s for failure in survived if failure.recovery_s is not None]:
-        yield f"writes resumed at most {seconds(max(recoveries_s))} after the fault had ended"
+        yield f"the longest downtime after a fault had ended was {describe_recovery(max(recoveries_s))}"
 
 
 def _remarks(assessment: Assessment) -> Iterator[str]:

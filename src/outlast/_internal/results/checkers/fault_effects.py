@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from typing import Final
 
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.base.wording import plural
@@ -14,6 +15,8 @@ from outlast._internal.results.checkers.availability.moments import held_until_n
 from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
 from outlast._internal.results.checkers.definition import definition_of
 from outlast._internal.results.history.history import Ending, FaultRecord, History
+
+NO_FAULT: Final = "the run ended before any fault was injected"
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,7 +62,7 @@ class FaultEffects:
             )
         if count < self.planned:
             summary = f"only {count} of {self.planned} planned faults were injected before the run ended"
-            summary = summary if count else "the run ended before any fault was injected"
+            summary = summary if count else NO_FAULT
             return Finding(self.name, Verdict.INVALID, summary, obstacle="steps-left-out")
         if unseen:
             summary = f"Outlast could not confirm that {len(unseen)} of {plural(count, 'fault')} took effect"

@@ -39,6 +39,8 @@ from outlast._internal.results.history.scripts import NOT_FOUND
 BACKUP_S: Final = 180.0
 _OTHER_JOBS_MAX: Final = 3
 TOOL_ERROR: Final = re.compile(r"(?s)(ERROR: \[\d+\]|pg_basebackup: error): .*")
+_OPEN_LINE_END: Final = re.compile(r"(?<=[a-z])\n(?=\s*[A-Z])")
+"""Matches where one message ends without a full stop, and the next begins."""
 _LACKED_BY_LAB: Final = re.compile(
     r"not found|No such file or directory|Directory nonexistent|resolve|could not translate|unreachable"
 )
@@ -333,7 +335,8 @@ class BackupTool(ABC):
             return UsedMethod(self.name, doubt=f"your job at {first.place} proves nothing: {first.doubt}")
         for run in failures:
             if error := TOOL_ERROR.search(run.output):
-                raise ClusterError(f"{_failure_of(run.job)}: {quoted(self._lab, error[0])}")
+                sentences = _OPEN_LINE_END.sub(".\n", error[0])
+                raise ClusterError(f"{_failure_of(run.job)}: {quoted(self._lab, sentences)}")
         run = failures[0]
         if builtin := _BUILTIN_OF_BASH.search(run.output):
             remedy = "Set SHELL=/bin/bash in the crontab, or start the script with #!/bin/bash"
