@@ -87,8 +87,12 @@ def test_a_promoted_node_that_is_read_only_gets_no_shorter_timeouts(production_o
     setting = "default_transaction_read_only"
     with staging.changed(STANDBYS[0], alter.format(f"set {setting} = on"), alter.format(f"reset {setting}")):
         assessment = staging.run(*ASSESS, "--only", "postgres-kill").json
-    assert (assessment["verdict"], assessment["recommendation"]) == ("fail", None)
-    assert [finding["remedy"] for finding in assessment["findings"]] == [None]
+    assert assessment["verdict"] == "fail"
+    # The cluster is asynchronous, so the crash may also lose a write. That has a remedy of its own.
+    remedies = {finding["kind"]: finding["remedy"] for finding in assessment["findings"]}
+    for_loss = remedies.pop("lost_writes", {})
+    assert remedies == {"slow_recovery": None}
+    assert (assessment["recommendation"] or {}).get("settings") == for_loss.get("settings")
 
 
 @pytest.mark.xdist_group("repmgr")

@@ -41,14 +41,8 @@ OPTIONS = {
 """Suites and drills that do not run with their defaults. The summary lists them."""
 OUTSIDE_SUITE = ("minor-upgrade",)
 """Drills whose options do not suit the rest of their suite."""
-MAY_SKIP = frozenset(
-    f"suite/patroni/{test}"
-    for test in (
-        *("strict-keeps-names", "strict-quorum-keeps-names", "failover-slots-back", "race-backoff"),
-        *("citus-coordinator", "citus-worker", "citus-lost-worker"),
-    )
-)
-"""These need Patroni's main branch or Citus, which Debian does not package. Any other skip fails the check."""
+MAY_SKIP = frozenset(f"suite/patroni/citus-{test}" for test in ("coordinator", "worker", "lost-worker"))
+"""These need Citus, which Debian does not package. Any other skip fails the check."""
 
 WHOLE_SUITE_TESTS_MAX = 15
 PART_TESTS = 4

@@ -28,7 +28,7 @@ from outlast._internal.experiments.suites.applicability import NOTHING_TO_RUN
 HELP = """Run every shipped drill and suite, an assessment of each manager, and the manual, in real labs.
 Run it again to resume: it keeps each pass and failure until src/ changes. An item that is invalid beside other labs
 runs once more, alone, and the summary lists both runs. Exits with 0 only if every selected item has passed, apart
-from the tests that need Citus or Patroni's main branch: where those are missing, the summary lists them as skipped."""
+from the tests that need Citus: where that is missing, the summary lists them as skipped."""
 EXIT_CODES = {"pass": 0, "fail": 1, "invalid": 2, "unknown": 2}
 STOP_TIMEOUT_S = 60
 

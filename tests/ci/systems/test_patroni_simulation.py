@@ -262,6 +262,8 @@ def test_the_patroni_of_another_build_runs_instead_of_the_installed_one(tmp_path
 
 def test_patroni_3_is_refused(tmp_path: Path) -> None:
     spec = load_cluster("patroni", [_build(tmp_path, "3.3.2")])
-    assert PATRONI.simulation_obstacle(spec) == "the simulation requires Patroni 4, but found Patroni 3.3.2"
+    assert (
+        PATRONI.simulation_obstacle(spec) == "the simulation requires Patroni 4 or 5, but found Patroni 3.3.2"
+    )
     with pytest.raises(UnavailableError, match="requires Patroni 4"), PATRONI.simulator(spec):
         pass

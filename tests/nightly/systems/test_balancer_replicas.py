@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import httpx
+import httpx2
 import pytest
 from tests.ci.systems.test_balancers import PRODUCTION, SIMPLE, manager, needs_pgpool
 
@@ -39,8 +39,8 @@ def test_replicas_join_and_leave_and_the_api_counts_them_without_a_token() -> No
             ("replica4", "streaming"),
         ]
         assert manager("status").code == 0
-        assert httpx.get(STATUS_URL).json()["healthy_nodes"] == 5
-        assert httpx.get(STATUS_URL, headers={"Sec-Fetch-Site": "cross-site"}).status_code == 401
+        assert httpx2.get(STATUS_URL).json()["healthy_nodes"] == 5
+        assert httpx2.get(STATUS_URL, headers={"Sec-Fetch-Site": "cross-site"}).status_code == 401
     finally:
         assert manager("destroy").code == 0
 

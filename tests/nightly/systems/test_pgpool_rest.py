@@ -1,4 +1,4 @@
-# ruff: noqa: ASYNC212 - the API is asked from outside, by a client that waits
+
 """The REST API in front of a real Pgpool-II. Each result is verified directly on the servers."""
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-import httpx
+import httpx2
 import psycopg
 import pytest
 from labs import lab_up
@@ -50,10 +50,10 @@ def cluster(_state: Path, monkeypatch: pytest.MonkeyPatch) -> PgpoolCluster:
 
 
 @pytest.fixture
-def api(cluster: PgpoolCluster) -> Iterator[httpx.Client]:
+def api(cluster: PgpoolCluster) -> Iterator[httpx2.Client]:
     """A client that is signed in."""
     port = cluster.published("pgpool/rest")
-    with httpx.Client(base_url=f"http://127.0.0.1:{port}/api/v1", timeout=scaled(120)) as client:
+    with httpx2.Client(base_url=f"http://127.0.0.1:{port}/api/v1", timeout=scaled(120)) as client:
         given = {"username": rest.REST_USER, "password": cluster.credentials.password(rest.REST_USER)}
         client.headers["Authorization"] = (
             f"Bearer {client.post('/auth/login', json=given).json()['access_token']}"
@@ -77,7 +77,7 @@ async def writable(cluster: Cluster) -> list[str]:
 
 
 async def test_a_promotion_leaves_exactly_one_writable_node_and_bad_requests_change_nothing(
-    cluster: PgpoolCluster, api: httpx.Client
+    cluster: PgpoolCluster, api: httpx2.Client
 ) -> None:
     await wait_until_ready(cluster, 60)
     (old,) = await writable(cluster)
@@ -104,7 +104,7 @@ async def test_a_promotion_leaves_exactly_one_writable_node_and_bad_requests_cha
 
 
 async def test_the_first_connections_after_a_detach_or_an_attach_work(
-    cluster: PgpoolCluster, api: httpx.Client
+    cluster: PgpoolCluster, api: httpx2.Client
 ) -> None:
     await wait_until_ready(cluster, 60)
     standby = next(node for node in api.get("/status").json()["nodes"] if not node["writable"])
@@ -120,7 +120,7 @@ async def test_the_first_connections_after_a_detach_or_an_attach_work(
 
 
 async def test_a_stopped_pgpool_is_reported_and_can_be_restarted(
-    cluster: PgpoolCluster, api: httpx.Client
+    cluster: PgpoolCluster, api: httpx2.Client
 ) -> None:
     await wait_until_ready(cluster, 60)
     stopped = api.post("/control/stop")
@@ -135,7 +135,7 @@ async def test_a_stopped_pgpool_is_reported_and_can_be_restarted(
 
 
 async def test_a_rotated_log_keeps_its_lines_and_pgpool_writes_a_new_one(
-    cluster: PgpoolCluster, api: httpx.Client
+    cluster: PgpoolCluster, api: httpx2.Client
 ) -> None:
     folder = cluster.lab.hosts["pgpool"].folder
     before = (folder / settings.LOG).read_text()
@@ -149,7 +149,7 @@ async def test_a_rotated_log_keeps_its_lines_and_pgpool_writes_a_new_one(
 
 @pytest.mark.slow
 async def test_online_recovery_replaces_a_standbys_data_and_only_a_superuser_may_call_it(
-    cluster: PgpoolCluster, api: httpx.Client
+    cluster: PgpoolCluster, api: httpx2.Client
 ) -> None:
     await wait_until_ready(cluster, 60)
     standby = next(node for node in api.get("/nodes").json()["nodes"] if not node["writable"])
@@ -170,7 +170,7 @@ async def test_online_recovery_replaces_a_standbys_data_and_only_a_superuser_may
 
 @pytest.mark.slow
 async def test_an_invalidated_cache_no_longer_hides_a_write_made_past_the_balancer(
-    cluster: PgpoolCluster, api: httpx.Client
+    cluster: PgpoolCluster, api: httpx2.Client
 ) -> None:
     async def ask(way: str, sql: str) -> object:
         async with await cluster.connect(
@@ -206,7 +206,7 @@ async def test_an_invalidated_cache_no_longer_hides_a_write_made_past_the_balanc
 
 @pytest.mark.slow
 async def test_the_api_conforms_to_its_openapi_schema(
-    cluster: PgpoolCluster, api: httpx.Client, tmp_path: Path
+    cluster: PgpoolCluster, api: httpx2.Client, tmp_path: Path
 ) -> None:
     """This holds while Pgpool-II is stopped too, and exactly one node is writable after all the requests."""
     await wait_until_ready(cluster, 60)
@@ -227,7 +227,7 @@ async def back(cluster: PgpoolCluster) -> None:
     await wait_until_ready(cluster, 120)
 
 
-def explore(api: httpx.Client, folder: Path, *words: str) -> None:
+def explore(api: httpx2.Client, folder: Path, *words: str) -> None:
     """Let schemathesis send valid and invalid requests, generated from the API's own description."""
     url = f"{str(api.base_url).removesuffix('/api/v1/')}/openapi.json"
     options = {

@@ -8,7 +8,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-import httpx
+import httpx2
 import pytest
 from labs import lab_up
 from skips import cannot, needs
@@ -98,7 +98,7 @@ async def test_stopping_the_leaders_watchdog_moves_the_address_and_switchovers_s
     old = await one(cluster, "watchdog-leader")
     assert await holders(cluster) == [old]
     url = f"http://127.0.0.1:{cluster.published(f'{old}/rest')}/api/v1"
-    async with httpx.AsyncClient(base_url=url, timeout=scaled(120)) as api:
+    async with httpx2.AsyncClient(base_url=url, timeout=scaled(120)) as api:
         given = {"username": REST_USER, "password": cluster.credentials.password(REST_USER)}
         token = (await api.post("/auth/login", json=given)).json()["access_token"]
         api.headers["Authorization"] = f"Bearer {token}"

@@ -94,4 +94,4 @@ def test_debians_patroni_is_replaced_node_by_node() -> None:
         "drill", "minor-upgrade", "-v", "--bin", f"patroni={old}", "--set", "version=15", timeout_s=400
     )
     assert done.code == 0, done.out + done.err
-    assert "Patroni 3." in done.out and "Patroni 4." in done.out
+    assert "Patroni 3." in done.out and "Patroni 5." in done.out

@@ -413,6 +413,17 @@ def test_a_release_that_a_dockerfile_pins_prevents_a_pass_on_an_unlike_one(tmp_p
     assert set(decisive(built_with(tmp_path, step))) == expected
 
 
+@pytest.mark.parametrize(
+    ("setting", "is_doubted"),
+    [("synchronous_mode_strict: true", True), ("synchronous_mode_strict: false", False)],
+)
+def test_a_pinned_patroni_4_prevents_a_pass_only_with_a_setting_that_5_changed(tmp_path, setting, is_doubted):
+    template = project(RENDERS)["patroni.yml.tpl"].replace("dcs: {", f"dcs: {{{setting}, ")
+    assert setting in template
+    stack = built_with(tmp_path, "pip install patroni==4.0.4", **{"patroni.yml.tpl": template})
+    assert ("the image installs patroni 4.0.4" in decisive(stack)) is is_doubted
+
+
 def test_a_pinned_release_that_is_listed_as_advised_is_followed(tmp_path):
     listing = {"versions.txt": "a patroni: 3.0.2\nb patroni: 3.0.2\n"}
     stack = built_with(tmp_path, "pip install patroni==3.0.2", **listing)

@@ -37,9 +37,9 @@ def built(folder: Path, version: str, source: str | None = None, *settings: str)
         (
             "4.1.4",
             "patroni.primary_race_backoff=5",
-            "primary_race_backoff, which requires a build of Patroni's main branch",
+            "primary_race_backoff, which requires version 5.0 or later",
         ),
-        ("4.2.0", "patroni.primary_race_backoff=5", None),
+        ("5.0.0", "patroni.primary_race_backoff=5", None),
     ],
 )
 def test_a_setting_that_this_patroni_would_ignore_is_refused(

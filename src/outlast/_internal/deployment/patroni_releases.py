@@ -55,7 +55,13 @@ QUORUM_MODE: Final = VersionedSetting(
     value="quorum",
     older_value=True,
 )
+SETTINGS_BY_ROLE: Final = tuple(
+    VersionedSetting(f"postgresql.{section}_{role}", f"Only postgresql.{section} applies.", since="5.0")
+    for section in ("parameters", "pg_hba", "pg_ident", "pg_hosts")
+    for role in ("primary", "replica", "standby_leader")
+)
 _SERVER_SETTINGS: Final = (
+    *SETTINGS_BY_ROLE,
     VersionedSetting("postgresql.before_stop", "The script never runs.", since="3.0.3"),
     VersionedSetting("postgresql.bin_name", "Patroni looks for the usual program names.", since="3.0.3"),
 )
@@ -85,6 +91,25 @@ DYNAMIC_SETTINGS: Final = (
         value="(?!0$).+",
         is_vital=False,
     ),
+    VersionedSetting(
+        "primary_race_backoff",
+        "A standby that still receives WAL does not wait before the leader race.",
+        since="5.0",
+        value="(?!0$).+",
+        is_vital=False,
+    ),
+    VersionedSetting(
+        "synchronous_cross_site",
+        "A standby of any site can become synchronous.",
+        since="5.0",
+        value="(?!any$).+",
+    ),
+    VersionedSetting(
+        "manage_synchronized_standby_slots",
+        "A logical subscriber can get ahead of the synchronous standbys.",
+        since="5.0",
+        value=_ON,
+    ),
     *_SERVER_SETTINGS,
 )
 NODE_SETTINGS: Final = (
@@ -105,6 +130,7 @@ NODE_SETTINGS: Final = (
         is_vital=False,
     ),
     VersionedSetting("tags.nostream", "This node streams WAL and can be promoted.", since="3.3", value=_ON),
+    VersionedSetting("site", "A failover does not prefer the primary's site.", since="5.0", is_vital=False),
     VersionedSetting("citus", "The nodes are not managed as a Citus group.", since="3.0"),
     VersionedSetting("postgresql.proxy_address", "The DCS gets no proxy_url.", since="2.1.5", is_vital=False),
     VersionedSetting("bootstrap.users", "A new cluster lacks these roles.", removed_in="4.0", is_vital=False),
@@ -114,6 +140,8 @@ NOTIFIES_SINCE: Final = "4.1"
 """The first release that sends systemd the readiness notification that a ``Type=notify`` unit waits for."""
 PRIMARY_ROLE_SINCE: Final = "4.0"
 """The first release that passes ``primary`` to callbacks instead of ``master``."""
+STRICT_NAMES_SINCE: Final = "5.0"
+"""The first release whose strict mode keeps the last synchronous standby's name, and does not let any client confirm."""
 TIMING_RULE_SINCE: Final = "3.2"
 """The first release that enforces ``loop_wait + 2 * retry_timeout <= ttl`` and minimum values."""
 

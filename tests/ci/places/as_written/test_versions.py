@@ -199,6 +199,25 @@ def test_what_two_releases_treat_differently_is_found(old, new, path, changed):
     assert list(changed_settings(stack, running(stack, "patroni")[0], "3.0.2", "4.1.0")) == changed
 
 
+@pytest.mark.parametrize(
+    ("old", "new", "changed"),
+    [
+        ("ttl: 30", "ttl: 30\n    synchronous_mode: true", []),
+        (
+            "ttl: 30",
+            "ttl: 30\n    synchronous_mode: true\n    synchronous_mode_strict: true",
+            ["synchronous_mode_strict"],
+        ),
+        ("ttl: 30", "ttl: 30\n    synchronous_cross_site: remote_only", ["synchronous_cross_site"]),
+        ("watchdog:", "site: east\nwatchdog:", ["site"]),
+    ],
+)
+def test_what_patroni_5_changed_is_found(old, new, changed):
+    edit(old, new)
+    stack = read_stack(["site"])
+    assert list(changed_settings(stack, running(stack, "patroni")[0], "4.1.6", "5.0.0")) == changed
+
+
 def errors():
     return {(Path(one.file).name, one.summary) for one in review_files(["site"]) if one.severity == "error"}
 

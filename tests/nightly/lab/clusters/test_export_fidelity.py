@@ -91,7 +91,7 @@ def test_the_command_reports_what_it_left_out(tmp_path: Path) -> None:
     "setting", ["sync=quorum", "nodes=[a, {name: b, priority: 5}]", "patroni={member_slots_ttl: 60}"]
 )
 def test_a_newer_patroni_is_installed_for_what_debian_s_would_ignore(setting: str) -> None:
-    assert "'patroni[etcd3]==4." in project("patroni", setting).files["Dockerfile"]
+    assert "'patroni[etcd3]==5." in project("patroni", setting).files["Dockerfile"]
     assert "pip" not in project("patroni").files["Dockerfile"]
 
 

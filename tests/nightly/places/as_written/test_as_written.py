@@ -37,7 +37,7 @@ def test_each_host_runs_its_own_version_of_patroni(tmp_path, monkeypatch):
     monkeypatch.setenv("OUTLAST_CACHE", str(tmp_path / "cache"))
     monkeypatch.setenv("OUTLAST_FETCH", "yes")
     stack = shutil.copytree(EXAMPLE, tmp_path / "prod")
-    # The former primary must not run Patroni 2, which never rewinds from a leader that runs Patroni 4.
+    # The former primary must not run Patroni 2, which never rewinds from a leader that runs Patroni 4 or later.
     versions = {"db1": "3.0.2", "db2": "2.1.7", "db3": metadata.version("patroni")}
     lines = [f"{host} patroni: patroni {version}\n" for host, version in versions.items()]
     (stack / "versions.txt").write_text("".join(lines))
@@ -45,7 +45,7 @@ def test_each_host_runs_its_own_version_of_patroni(tmp_path, monkeypatch):
         unit.write("[Service]\nType=notify\n")
     library = name_of("with Type=notify, systemd kills a Patroni that lacks python3-systemd")
     done = power_off(tmp_path, stack, options=("--set", f"accepted_differences={library}"))
-    assert done.json["versions"]["Patroni"].startswith("2.1.7, 3.0.2, 4.")
+    assert done.json["versions"]["Patroni"].startswith("2.1.7, 3.0.2, 5.")
 
 
 @pytest.mark.slow

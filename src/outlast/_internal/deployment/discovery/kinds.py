@@ -42,7 +42,7 @@ _PATRONI_INNER_KEY: Final = re.compile(
 _DYNAMIC_KEYS: Final = re.compile(
     r"ttl|loop_wait|retry_timeout|maximum_lag_on_\w+|(primary|master)_st\w+_timeout|synchronous_(mode\w*|node_count)"
     r"|failsafe_mode|check_timeline|max_timelines_history|member_slots_ttl|standby_cluster|(ignore_)?slots|pause"
-    r"|postgresql"
+    r"|postgresql|primary_race_backoff|synchronous_cross_site|manage_synchronized_standby_slots"
 )
 _COMMON_KEYS: Final = frozenset({"ttl", "retry_timeout", "slots", "pause", "postgresql"})
 """Patroni's dynamic settings whose names other programs use too, so one alone does not identify a file."""

@@ -218,7 +218,8 @@ def _names_rules(site: LooseSite) -> bool:
         read_yaml(file.file.as_written, file.kind)
         for file in site.of("patroni", PATRONI_FRAGMENT, "patronictl")
     )
-    return any(setting.path[-1] == "pg_hba" for file in files for setting in file.entries.values())
+    keys = (str(setting.path[-1]) for file in files for setting in file.entries.values())
+    return any(key.startswith("pg_hba") for key in keys)
 
 
 def _base_files(site: LooseSite, name: str) -> list[LooseFile]:

@@ -339,7 +339,8 @@ def _parameters(section: FileSettings, files: ServerFiles) -> FileSettings:
     """Return a node's effective PostgreSQL parameters. Patroni's built-in defaults have an empty ``file``.
 
     Patroni overrides postgresql.conf. ALTER SYSTEM overrides Patroni, except for ``SHARED_PARAMETERS`` and
-    ``DERIVED_PARAMETERS``, most of which Patroni passes on the command line.
+    ``DERIVED_PARAMETERS``, most of which Patroni passes on the command line. Where the parameters depend on the
+    node's role, these are the ones that it has as the primary.
     """
     stated = section.below("parameters")
     forced = (*SHARED_PARAMETERS, *DERIVED_PARAMETERS)
@@ -350,7 +351,10 @@ def _parameters(section: FileSettings, files: ServerFiles) -> FileSettings:
         for name, value in SHARED_PARAMETERS.items()
         if value is not None
     }
-    return replace(stated, entries=base | defaults | stated.entries | altered, host=files.parameters.host)
+    by_role = section.below("parameters_primary").entries
+    as_primary = {name: at for name, at in by_role.items() if name not in forced}
+    entries = base | defaults | stated.entries | as_primary | altered
+    return replace(stated, entries=entries, host=files.parameters.host)
 
 
 def postgres_version(patroni: HostService, section: FileSettings) -> int | None:
@@ -366,8 +370,9 @@ def _hba(
 ) -> list[FileSetting]:
     if section["parameters.hba_file"]:
         return list(files.hba)
-    if section["pg_hba"].value:
-        return _lines(section.below("pg_hba"))
+    for key in ("pg_hba_primary", "pg_hba"):
+        if section[key].value:
+            return _lines(section.below(key))
     # Patroni uses bootstrap.pg_hba only from the node that creates the cluster, and appends it to pg_hba.conf. The
     # lines are therefore certain only if the nodes' lists agree and no setting may add other rules.
     lists = {other.settings["bootstrap.pg_hba"].text for other in group} - {""}

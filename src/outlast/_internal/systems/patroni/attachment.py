@@ -46,8 +46,8 @@ VERIFY_TIMEOUT_S: Final = 1.0
 _TRUE: Final = ("true", "on", "yes", "1")
 _LOOP_WAIT_S: Final = 10
 _SYNCHRONOUS: Final = ("sync_standby", "quorum_standby")
-LEADERS: Final = ("leader", "master", "standby_leader")
-"""The role names that different versions of Patroni use for the leader."""
+LEADERS: Final = ("leader", "master", "standby_leader", "promoted")
+"""The role names that different versions of Patroni use for the holder of the leader key."""
 
 
 class PatroniAttachment(SwitchoverAttachment):

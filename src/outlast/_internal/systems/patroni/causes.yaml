@@ -87,7 +87,7 @@ standbys:
       - &lost-race {log: patroni, node: subject, at: second-half, match: 'because i am not the healthiest node'}
       - log: patroni
         at: latest
-        match: '(Synchronous standby status assigned|Updating synchronous privilege temporarily from .*) to \[(?P<without_node>.*)\]|Enabled synchronous replication'
+        match: '(Synchronous standby status assigned|Updating (?:synchronous privilege|/sync key) temporarily from .*) to \[(?P<without_node>.*)\]|Enabled synchronous replication'
     settings: {patroni.synchronous_mode|sync: 'on|strict'}
   - id: no-quorum
     reason: >-

@@ -1,6 +1,6 @@
 """Features that only some versions of Patroni have. Other versions silently ignore their settings.
 
-Source: Patroni's release notes, and its main branch for unreleased features.
+Source: Patroni's release notes and source code.
 """
 
 from __future__ import annotations
@@ -29,9 +29,8 @@ class PatroniFeature:
     """A Patroni feature and the first release that has it.
 
     Attributes:
-        marker: For an unreleased feature, a string that occurs in Patroni's source code only if the build has the
-            feature. The version number cannot show this, because Patroni's main branch keeps the number of the last
-            release.
+        marker: A string that occurs in Patroni's source code only if the build has the feature. It reveals a build
+            of the main branch from before that release, which has the previous release's number.
     """
 
     what: str
@@ -48,14 +47,14 @@ QUORUM: Final = PatroniFeature("quorum commit", "4.0")
 CITUS_SECONDARIES: Final = PatroniFeature("registering standbys with Citus", "4.0")
 SYNC_PRIORITY: Final = PatroniFeature("the sync_priority tag", "4.1")
 FAILOVER_SLOTS: Final = PatroniFeature("failover slots", "4.1")
-RACE_BACKOFF: Final = PatroniFeature("primary_race_backoff", "4.2", "primary_race_backoff")
+RACE_BACKOFF: Final = PatroniFeature("primary_race_backoff", "5.0", "primary_race_backoff")
 STRICT_KEEPS_NAMES: Final = PatroniFeature(
     "retaining the last synchronous standby's name in strict mode",
-    "4.2",
+    "5.0",
     "__patroni_strict_sync_replica_placeholder__",
 )
 STALE_SLOTS_DROPPED: Final = PatroniFeature(
-    "dropping a former primary's failover slots", "4.2", "failover=true and synced=false"
+    "dropping a former primary's failover slots", "5.0", "failover=true and synced=false"
 )
 
 
@@ -70,11 +69,8 @@ def require(spec: ClusterSpec, *features: PatroniFeature) -> None:
         if _numbers(release) >= _numbers(feature.since):
             continue
         if not feature.marker or not any(feature.marker in text for text in _sources(program)):
-            needed = (
-                "a build of Patroni's main branch" if feature.marker else f"version {feature.since} or later"
-            )
             raise UnavailableError(
-                f"Patroni {release} does not support {feature.what}, which requires {needed}"
+                f"Patroni {release} does not support {feature.what}, which requires version {feature.since} or later"
             )
 
 

@@ -95,6 +95,8 @@ DYNAMIC_KEYS: Final = frozenset(
         "synchronous_mode",
         "synchronous_mode_strict",
         "synchronous_node_count",
+        "synchronous_cross_site",
+        "manage_synchronized_standby_slots",
         "failsafe_mode",
         "check_timeline",
         "member_slots_ttl",

@@ -13,6 +13,7 @@ from outlast._internal.deployment.formats.patroni import parse_int
 from outlast._internal.deployment.formats.standby_names import standby_names
 from outlast._internal.deployment.model.patroni_dynamic import PatroniDynamicConfig, effective_timing
 from outlast._internal.deployment.model.patroni_local import PatroniLocalConfig
+from outlast._internal.deployment.patroni_releases import SETTINGS_BY_ROLE
 from outlast._internal.postgres.deployed.cluster import DeployedCluster
 from outlast._internal.postgres.editing.postgresql_conf import STANDBY_NAMES
 from outlast._internal.systems.etcd.section import ELECTION, ELECTION_MAX_MS, HEARTBEAT, OPTIONS
@@ -117,6 +118,15 @@ class SimulatedFiles:
         if any(other != first for other in others):
             yield "settings that differ between nodes", f"every node has those of {cluster.hosts[0]}"
         if effective_timing(dynamic.timing) != dynamic.timing:
-            yield "ttl, loop_wait and retry_timeout", "they are adjusted to the limits of Patroni 4"
+            yield (
+                "ttl, loop_wait and retry_timeout",
+                "they are adjusted to the limits of the simulated Patroni",
+            )
+        if any(member.settings["site"] for member in self._members.values()):
+            yield "site and synchronous_cross_site", "all nodes are in one site"
+        server = self._first.postgresql(dynamic)
+        for setting in SETTINGS_BY_ROLE:
+            if server[setting.key.removeprefix("postgresql.")]:
+                yield setting.key, "the cluster runs without this setting"
         if dynamic.is_paused or dynamic.is_standby_cluster or self._first.citus_group is not None:
             yield "pause, standby_cluster and citus", "the cluster runs without these settings"

@@ -45,7 +45,8 @@ async def _of_patroni(cluster: StackCluster, standstill: Standstill) -> WayOut |
     except (ValueError, KeyError, TypeError) as error:
         raise ClusterError(f"patronictl on {node} cannot read the DCS: {summary_of(done)}") from error
     own = [roles.get(cluster.facts["hosts"][name]["member"]) for name in standstill.standbys]
-    if None in own or "Leader" in roles.values() or not {"Sync Standby", "Quorum Standby"}.isdisjoint(own):
+    has_leader = not {"Leader", "Promoted"}.isdisjoint(roles.values())
+    if None in own or has_leader or not {"Sync Standby", "Quorum Standby"}.isdisjoint(own):
         return None
     if cluster.spec.sync != "off":
         cause = "Patroni promotes only a synchronous standby, and every standby had left the synchronous set"

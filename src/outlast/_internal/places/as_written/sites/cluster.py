@@ -13,7 +13,7 @@ from outlast._internal.places.as_written.running.cluster import StackCluster, su
 
 SITE_CLIENT: Final = "client-2"
 """The host from which the standby site's clients connect."""
-_LEADERS: Final = ("Leader", "Standby Leader")
+_LEADERS: Final = ("Leader", "Standby Leader", "Promoted")
 
 
 class SiteStack(StackCluster):

@@ -16,6 +16,7 @@ from outlast._internal.deployment.patroni_releases import (
     NODE_SETTINGS,
     NOTIFIES_SINCE,
     PRIMARY_ROLE_SINCE,
+    STRICT_NAMES_SINCE,
     TIMING_RULE_SINCE,
 )
 from outlast._internal.deployment.releases import is_older
@@ -44,6 +45,8 @@ def changed_settings(stack: Stack, patroni: HostService, version: str, other: st
     callbacks = _callbacks(patroni, local.postgresql(dynamic))
     if is_between(PRIMARY_ROLE_SINCE) and any(map(_tests_one_role_name, callbacks)):
         yield "the role name in callbacks"
+    if is_between(STRICT_NAMES_SINCE) and dynamic.is_strict:
+        yield "synchronous_mode_strict"
     if is_between(TIMING_RULE_SINCE) and dynamic.timing != dynamic.asked_timing:
         yield "ttl, loop_wait and retry_timeout"
 

@@ -586,14 +586,15 @@ class Installation:
         ):
             return ""
         log = self._logs.text(self._nodes[0], "patroni")
-        log = log.rpartition("Updating synchronous privilege temporarily")[2]
+        log = re.split("Updating (?:synchronous privilege|/sync key) temporarily", log)[-1]
         if re.search(r"Synchronous standby status assigned to \[?'?\w", log):
             return ""
         # While the log shows that Patroni is assigning a standby, wait up to twice loop_wait before asking
         # patronictl, because each call takes a second of CPU time.
         loop_s = self._patroni.dynamic.timing["loop_wait"]
         self._ask_dcs_at_s = min(self._ask_dcs_at_s, time.monotonic() + scaled(2 * loop_s))
-        is_pending = "Assigning synchronous standby status" in log and time.monotonic() < self._ask_dcs_at_s
+        is_assigning = not self._patroni.dynamic.is_quorum and "Assigning synchronous" in log
+        is_pending = is_assigning and time.monotonic() < self._ask_dcs_at_s
         if not is_pending:
             done = await self._cluster.patronictl(self._nodes[0].name, "list", "--format", "json")
             is_pending = '"Replica"' in done.stdout and not re.search("(Sync|Quorum) Standby", done.stdout)

@@ -38,8 +38,8 @@ def patroni_source(spec: ClusterSpec) -> tuple[Path, str]:
         r"__version__ = ['\"](\d+)(.*?)['\"]", (package / "version.py").read_text(encoding="utf-8")
     )
     release = "".join(stated.groups()) if stated else "(unknown version)"
-    if stated is None or int(stated[1]) != 4:
-        raise UnavailableError(f"the simulation requires Patroni 4, but found Patroni {release}")
+    if stated is None or int(stated[1]) not in (4, 5):
+        raise UnavailableError(f"the simulation requires Patroni 4 or 5, but found Patroni {release}")
     return package, release
 
 

@@ -30,6 +30,7 @@ class ServerConfigHandler:
     )
     resolve_connection_addresses = save_configuration_files = setup_server_parameters = staticmethod(nothing)
     effective_configuration = None
+    keepalive_params: Mapping[str, int] = {}
     _strict_placeholder = "*"
 
     def __init__(
@@ -49,6 +50,11 @@ class ServerConfigHandler:
         postgresql.connection_string = f"postgres://{config['connect_address']}/postgres"
         postgresql.proxy_url = None
         postgresql.connection_pool.conn_kwargs = {"port": "5432", "connect_timeout": 3}
+
+    @property
+    def requested_synchronous_standby_names(self) -> str | None:
+        """The value in the configuration files, which the server may not have loaded yet."""
+        return self._standby_names
 
     def load_current_server_parameters(self) -> None:
         """Adopt the settings of a running server."""

@@ -109,7 +109,7 @@ def _install_postgresql(sandbox: Sandbox, context: Context) -> None:
     def handler(postgresql: object, config: dict[str, Any]) -> ServerConfigHandler:
         made = ServerConfigHandler(context, sandbox.load("patroni.global_config"), postgresql, config)
         sync = sandbox.load("patroni.postgresql.sync")
-        made._strict_placeholder = getattr(sync, "SYNC_STRICT_PLACEHOLDER", "*")  # added after Patroni 4.1
+        made._strict_placeholder = getattr(sync, "SYNC_STRICT_PLACEHOLDER", "*")  # since Patroni 5
         return made
 
     def modified_at(history_file: str) -> float | None:
@@ -121,6 +121,8 @@ def _install_postgresql(sandbox: Sandbox, context: Context) -> None:
         on_promote=nothing,
         sync_replication_slots=nothing,
         process_permanent_slots=nothing,
+        update_synchronized_standby_slots=nothing,
+        handle_manage_sync_slots_toggle=nothing,
         pg_replication_slots_query=lambda _use_function: "",
     )
     sandbox.modules |= {

@@ -82,6 +82,13 @@ class HaRounds:
         context, ha = self._context, self._ha
         if context.clock.now - began > _IDLE_ROUND_MAX_S or context.world.key("leader") is None:
             return False
+        # Patroni 5 takes several cycles to admit a synchronous standby, and some of them are idle.
+        sync = ha.state_handler.sync_handler
+        is_admitting = getattr(sync, "_first_admission", False) or getattr(
+            sync, "quorum_catchup_pending", False
+        )
+        if self._is_leader and is_admitting:
+            return False
         # With quorum commit, a new leader waits loop_wait seconds before it updates the synchronous standbys (up to
         # Patroni 4.1). A cycle that is idle during this wait may therefore act when repeated later.
         return not (self._is_leader and began - getattr(ha, "_promote_timestamp", 0) <= ha.dcs.loop_wait)

@@ -134,6 +134,17 @@ def _empty_transaction(context: Context, server: VirtualServer) -> Row:
     return ()
 
 
+def _reload(_context: Context, server: VirtualServer) -> Row:
+    """Answer the reload with which Patroni 5 makes sure that commits wait for a first synchronous standby."""
+    if not server.in_recovery:
+        server.reload()
+    return None, None, not server.in_recovery
+
+
+def _is_synchronous_primary(_context: Context, server: VirtualServer) -> Row:
+    return (not server.in_recovery and bool(server.settings.synchronous_standby_names),)
+
+
 @functools.lru_cache(maxsize=64)
 def _answer_to(statement: str | bytes) -> Callable[[Context, VirtualServer], Row]:
     """Return the function that answers a statement. A few columns differ between Patroni releases."""
@@ -148,6 +159,9 @@ def _answer_to(statement: str | bytes) -> Callable[[Context, VirtualServer], Row
         "TIMELINE_HISTORY ": lambda _, server: ("", server.branch.history()),
         "CHECKPOINT": _checkpoint,
         "DO $$": _empty_transaction,
+        "SELECT pg_catalog.pg_conf_load_time(), ": _reload,
+        "SELECT pg_catalog.pg_conf_load_time() <> ": lambda _, _server: (True,),
+        "SELECT pg_catalog.pg_postmaster_start_time() = ": _is_synchronous_primary,
         "SELECT 1": lambda _, _server: (1,),
         "SET statement_timeout = 0": lambda _, _server: (),
         "SELECT pg_catalog.pg_is_in_recovery()": lambda _, server: (server.in_recovery,),

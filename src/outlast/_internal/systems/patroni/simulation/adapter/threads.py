@@ -104,6 +104,9 @@ class VirtualFuture:
 
         clock.spawn(clock.current.process, run, clock.jitter(_THREAD_START_S))
 
+    def done(self) -> bool:
+        return self._done.is_set()
+
     def result(self) -> object:
         """Wait for the call's value."""
         self._done.wait()
