@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from program import outlast
 
 from outlast._internal.base.config import ClusterSpec, load_cluster
 from outlast._internal.base.errors import UnavailableError
@@ -60,3 +61,8 @@ def test_a_main_branch_builds_features_are_detected_from_its_source(
 def test_a_build_that_prints_no_version_is_not_taken_for_an_old_one(tmp_path: Path) -> None:
     with pytest.raises(UnavailableError, match="did not print a Patroni version"):
         require(built(tmp_path, "is broken"), QUORUM, RACE_BACKOFF)
+
+
+def test_patronis_validator_works_in_a_process_that_has_imported_nothing_else_of_patroni() -> None:
+    done = outlast("drill", "primary-power-off", "--set", "patroni.maximum_lag_on_failover=much")
+    assert done.code == 64 and "maximum_lag_on_failover" in done.err

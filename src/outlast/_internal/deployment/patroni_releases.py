@@ -141,7 +141,7 @@ NOTIFIES_SINCE: Final = "4.1"
 PRIMARY_ROLE_SINCE: Final = "4.0"
 """The first release that passes ``primary`` to callbacks instead of ``master``."""
 STRICT_NAMES_SINCE: Final = "5.0"
-"""The first release whose strict mode keeps the last synchronous standby's name, and does not let any client confirm."""
+"""The first release whose strict mode keeps the last synchronous standby's name, instead of writing ``*``."""
 TIMING_RULE_SINCE: Final = "3.2"
 """The first release that enforces ``loop_wait + 2 * retry_timeout <= ttl`` and minimum values."""
 

@@ -196,6 +196,14 @@ async def test_a_switchover_request_uses_patronis_member_names() -> None:
     assert json.loads(heard[-1]) == {"leader": "db1.example", "candidate": "db2.example"}
 
 
+async def test_a_member_whose_promotion_is_unfinished_is_the_leader() -> None:
+    first, second = MEMBERS["members"]
+    listing = MEMBERS | {"members": [first | {"role": "promoted"}, second]}
+    async with patroni(ANSWERS | {"/cluster": listing}) as (url, _):
+        led = await PatroniManager({"db2-example": url}, "77").leadership()
+    assert led.leader == "db1-example"
+
+
 async def test_no_switchover_is_sent_to_a_patroni_of_another_cluster() -> None:
     """Behind forwarded ports, the addresses that Patroni reports may belong to unrelated machines."""
     async with patroni(ANSWERS) as (url, heard):

@@ -185,7 +185,8 @@ def refused_settings(spec: ClusterSpec) -> str:
             return f"patroni.{name} must be an integer (seconds)"
     if parse_int(PATRONI.of(spec).get("synchronous_node_count", 1)) == 0:
         return "patroni.synchronous_node_count must be at least 1; for asynchronous replication, set sync=off"
-    with kept_umask():  # the import below is lazy, because it takes 0.15 s
+    with kept_umask():  # the imports below are lazy, because they take 0.15 s
+        import patroni.postgresql  # noqa: F401 - Patroni 5 imports its validator in a cycle unless this comes first
         from patroni.validator import schema
 
     dynamic = {key: value for key, value in PATRONI.of(spec).items() if key in DYNAMIC_KEYS}

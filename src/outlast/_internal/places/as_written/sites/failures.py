@@ -31,8 +31,8 @@ _ADVICE: Final = {
     SHARED_NAME: "Give every member a name that is unique across both sites: change name in the Patroni file of each "
     "node of the standby site, and restart Patroni there. Until then, a failover can lose confirmed commits.",
     ANY_NAME: "Let synchronous_standby_names match only the main site's own standbys. With synchronous_mode_strict, "
-    "Patroni before 5.0 writes '*' there while no standby is left; then upgrade it, let the site stream from a standby, or accept "
-    "this with --accept tour-site-follows.",
+    "Patroni before 5.0 writes '*' there while no standby is left; then upgrade it, let the site stream from a "
+    "standby, or accept this with --accept tour-site-follows.",
 }
 
 
