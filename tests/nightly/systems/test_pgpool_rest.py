@@ -1,4 +1,3 @@
-
 """The REST API in front of a real Pgpool-II. Each result is verified directly on the servers."""
 
 from __future__ import annotations

@@ -11,6 +11,7 @@ from outlast._internal.base.config import ClusterSpec, load_cluster
 from outlast._internal.base.errors import UnavailableError
 from outlast._internal.systems.patroni.features import QUORUM, RACE_BACKOFF, require
 from outlast._internal.systems.patroni.system import SYSTEM
+from outlast._internal.systems.patroni.weaknesses import WEAKNESSES
 
 
 def built(folder: Path, version: str, source: str | None = None, *settings: str) -> ClusterSpec:
@@ -66,3 +67,11 @@ def test_a_build_that_prints_no_version_is_not_taken_for_an_old_one(tmp_path: Pa
 def test_patronis_validator_works_in_a_process_that_has_imported_nothing_else_of_patroni() -> None:
     done = outlast("drill", "primary-power-off", "--set", "patroni.maximum_lag_on_failover=much")
     assert done.code == 64 and "maximum_lag_on_failover" in done.err
+
+
+@pytest.mark.parametrize(("version", "is_expected"), [("4.1.6", True), ("5.0.0", False)])
+def test_a_stale_quorum_is_expected_only_before_patroni_5(
+    tmp_path: Path, version: str, is_expected: bool
+) -> None:
+    (weakness,) = (weakness for weakness in WEAKNESSES if weakness.drill == "quorum-stale-standby")
+    assert weakness.when(built(tmp_path, version, "", "sync=quorum")) is is_expected

@@ -56,6 +56,7 @@ STRICT_KEEPS_NAMES: Final = PatroniFeature(
 STALE_SLOTS_DROPPED: Final = PatroniFeature(
     "dropping a former primary's failover slots", "5.0", "failover=true and synced=false"
 )
+QUORUM_CATCHES_UP: Final = PatroniFeature("waiting for a standby before the quorum shrinks to it", "5.0")
 
 
 def require(spec: ClusterSpec, *features: PatroniFeature) -> None:

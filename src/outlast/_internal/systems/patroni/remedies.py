@@ -27,8 +27,8 @@ RETRIEVE_RETRY_MS: Final = 500
 _RENEWED_KEY: Final = "leader-key-renewed-after-reset"
 _SLOT_RISK: Final = "That can fill its disk unless you set max_slot_wal_keep_size."
 _QUORUM_RISK: Final = (
-    "Patroni's quorum commit can still lose committed writes: see the drills quorum-stale-standby and "
-    "quorum-second-failover."
+    "Patroni's quorum commit can still lose committed writes: see the drills quorum-second-failover and, before "
+    "Patroni 5, quorum-stale-standby."
 )
 
 

@@ -4,8 +4,20 @@ from __future__ import annotations
 
 from typing import Final
 
+from outlast._internal.base.config.cluster import ClusterSpec
+from outlast._internal.base.errors import UnavailableError
 from outlast._internal.lab.interfaces.weaknesses import Expected, Weakness
 from outlast._internal.postgres.weaknesses import SERVER_WEAKNESSES
+from outlast._internal.systems.patroni.features import QUORUM_CATCHES_UP, require
+
+
+def _trusts_a_stale_quorum(spec: ClusterSpec) -> bool:
+    try:
+        require(spec, QUORUM_CATCHES_UP)
+    except UnavailableError:
+        return spec.sync == "quorum"
+    return False
+
 
 WEAKNESSES: Final = (
     *SERVER_WEAKNESSES,
@@ -42,7 +54,7 @@ WEAKNESSES: Final = (
             "Patroni shrinks the synchronous quorum to a single standby that has not caught up",
             must=True,
         ),
-        lambda spec: spec.sync == "quorum",
+        _trusts_a_stale_quorum,
     ),
     Weakness(
         "quorum-second-failover",

@@ -162,8 +162,8 @@ def check_strict(deployment: Deployment) -> Iterator[Problem]:
     title="Commits wait for a quorum",
     severity="warning",
     summary="synchronous_mode is quorum",
-    consequence="Quorum commit can lose writes (drills quorum-stale-standby, quorum-second-failover and "
-    "quorum-orphan).",
+    consequence="Quorum commit can lose writes (drills quorum-second-failover, quorum-orphan and, before Patroni 5, "
+    "quorum-stale-standby).",
     correction="If no write may be lost, set it to true.",
     cost="Commits then wait for one chosen standby, not for the fastest.",
     source="outlast suite track-record; Patroni's config.py, which makes it the default with Citus",
