@@ -13,8 +13,8 @@ from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.deployment.model.host_differences import HostComparison, HostCopy
 from outlast._internal.review.rule import Problem, ReviewRule, RuleExample
 
-_MAY_DIFFER: Final = re.compile(r"synchronous_standby_names|.*/(userlist\.txt|pool_passwd)")
-"""Matches what often differs in sound clusters: each node's standbys, and salted passwords. Other rules check those."""
+_MAY_DIFFER: Final = re.compile(r"site|synchronous_standby_names|.*/(userlist\.txt|pool_passwd)")
+"""Matches what often differs in sound clusters: each node's site and standbys, and salted passwords."""
 _HOSTS_MIN: Final = 3
 _DIFFERENCES_MAX: Final = 20
 """How many of the settings that all other hosts share a file may lack or change, and still count as a copy."""
