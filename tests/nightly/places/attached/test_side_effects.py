@@ -236,7 +236,8 @@ def running_load(servers, workload="append"):
     """Run the block while a workload writes, and yield the future of the command's result."""
     writes = (
         "SELECT 1 FROM pg_stat_activity WHERE application_name = 'outlast_load' AND state = 'idle' "
-        "AND query ~ 'INSERT|UPDATE|COMMIT' AND query !~ 'outlast_guard'"  # the set-up's trigger has those words too
+        "AND query ~ 'INSERT|UPDATE|COMMIT' AND query !~ 'outlast_guard' "  # the set-up's trigger has those words too
+        f"AND EXISTS (SELECT FROM pg_tables WHERE tablename ~ '^outlast_{workload}')"  # the set-up commits too
     )
     with ThreadPoolExecutor() as pool:
         load = pool.submit(outlast, "load", workload, "--lab", "shop", "--duration", "30", "--rate", "500/s")
