@@ -1,5 +1,13 @@
 # What both Patroni layouts have around Patroni.
 # Clients go through db-vip:5000 (keepalived), HAProxy and the primary's PgBouncer.
+
+# These listen on the host's address, and Debian's units do not wait for it. Outlast advises this drop-in.
+for unit in etcd patroni@; do
+  printf '[Unit]\nWants=network-online.target\nAfter=network-online.target\n' |
+    install -D -m 644 /dev/stdin "/etc/systemd/system/$unit.service.d/network.conf"
+done
+systemctl daemon-reload
+
 pg_dropcluster 15 main
 
 cat >> /etc/default/etcd <<END

@@ -23,7 +23,7 @@ _PACKAGES_THAT_WANT_IT: Final = ("etcd", "haproxy", "keepalived")
 
 
 def note_network_races(stack: Stack) -> None:
-    """Record each such service that has a unit of the user's. Of the packaged ones, only PostgreSQL's does not wait."""
+    """Record each such service that has a unit of the user's, and PostgreSQL even if the lab supplies its unit."""
     for host in stack.hosts if stack.is_by_host else ():
         if host.allows_nonlocal_bind():
             continue
