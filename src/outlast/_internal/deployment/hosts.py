@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import fnmatch
+import functools
 import hashlib
 import re
 from collections.abc import Sequence
@@ -369,5 +370,10 @@ class Stack:
 
 
 def _field_values(part: Stack | StackHost) -> list[object]:
-    values = (getattr(part, member.name) for member in fields(part) if member.name not in _REMARKS)
-    return [value.copy() if isinstance(value, list | dict | set) else value for value in values]
+    values = (getattr(part, name) for name in _state_fields(type(part)))
+    return [value.copy() if isinstance(value, (list, dict, set)) else value for value in values]
+
+
+@functools.cache
+def _state_fields(kind: type[Stack | StackHost]) -> list[str]:
+    return [member.name for member in fields(kind) if member.name not in _REMARKS]

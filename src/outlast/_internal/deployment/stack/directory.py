@@ -204,13 +204,14 @@ def _read_host(stack: Stack, host: StackHost, top: Path, *, for_review: bool) ->
     skipped: dict[str, str] = {}
     for path in waiting:  # the loop appends the entries of each directory to `waiting`
         name = f"/{path.relative_to(top)}"
+        is_below_top = path != top and not path.is_symlink()  # its parent was found to be inside the root
         if path.is_symlink() and (path.parent.suffix == ".wants" or str(path.readlink()) == os.devnull):
             host.files[name] = HostFile(b"", str(path))  # such a symlink enables or masks a systemd unit
         elif _leads_back(path, root):
             stack.differ(
                 str(path), "this link points to a directory above it", "the lab leaves it out", decisive=False
             )
-        elif path.is_dir() and _is_inside(path, root):
+        elif path.is_dir() and (is_below_top or _is_inside(path, root)):
             try:
                 entries = sorted(path.iterdir())
             except OSError as error:

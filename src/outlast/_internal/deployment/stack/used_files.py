@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Final
 
+from outlast._internal.base.config.formats.cache import parsed_once
 from outlast._internal.deployment.commands import code_of
 from outlast._internal.deployment.formats.units import BY_HAND, STOPPED, listed_units
 from outlast._internal.deployment.hosts import FIRST_BOOT, Stack, StackHost
@@ -98,6 +99,15 @@ def _named_in(host: StackHost, directory: str, text: str) -> Iterator[str]:
 
     Relative paths in the text are resolved against `directory`.
     """
+    suffixes, prefixes = _paths_in(directory, text)
+    for path in host.files:
+        if path.endswith(suffixes) or (path.startswith(prefixes) and not SPARE_COPY.fullmatch(path)):
+            yield path
+
+
+@parsed_once
+def _paths_in(directory: str, text: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """Return the endings and the beginnings of the paths that a text may refer to."""
     endings, beginnings = set[str](), set[str]()
     for word, wildcard in set(_WORD.findall(_READS_NOTHING.sub("", text))):
         path = posixpath.normpath(posixpath.join(directory, word.lstrip("-")))
@@ -115,7 +125,4 @@ def _named_in(host: StackHost, directory: str, text: str) -> Iterator[str]:
             )
         if path.count("/") > 1 and word.strip("./"):
             beginnings.add(path if wildcard else f"{path}/")
-    suffixes, prefixes = tuple(endings), tuple(beginnings)
-    for path in host.files:
-        if path.endswith(suffixes) or (path.startswith(prefixes) and not SPARE_COPY.fullmatch(path)):
-            yield path
+    return tuple(endings), tuple(beginnings)

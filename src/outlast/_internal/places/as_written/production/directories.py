@@ -214,6 +214,9 @@ def _is_expected(stack: Stack, host: StackHost, directory: str) -> bool:
 
 def _unconfirmed(stack: Stack, host: StackHost, mentions: Sequence[DirectoryMention]) -> Iterator[str]:
     """Yield each mentioned directory once, unless something shows that it exists."""
+    candidates = dict.fromkeys(each.directory for each in mentions if not _PACKAGED.fullmatch(each.directory))
+    if not candidates:
+        return
     data = host_facts(host)["data"].rstrip("/") or "/nonexistent"
     filled_by_programs = [data, *archive_directories(stack)]
     existing = [*host.files, *host.empty_directories, postgres_home(host), *filled_by_programs]
@@ -223,10 +226,10 @@ def _unconfirmed(stack: Stack, host: StackHost, mentions: Sequence[DirectoryMent
         existing += own_directories(service.unit)
     for timer in timers_of(host):
         existing += own_directories(timer.service) if timer.service else ()
-    for path in dict.fromkeys(mention.directory for mention in mentions):
+    for path in candidates:
         exists = any(is_at_or_above(path, other) for other in existing)
         is_made_by_program = any(is_at_or_above(top, path) for top in filled_by_programs)
-        if not (exists or is_made_by_program or _PACKAGED.fullmatch(path)):
+        if not (exists or is_made_by_program):
             yield path
 
 
