@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from histories import Story, fault, steady
+from histories import Story, fault, seen, steady
 
 from outlast._internal.base.config import stored_drill
 from outlast._internal.drill.run.conclude import judge_again
@@ -41,6 +41,42 @@ def checked(record):
 )
 def test_only_what_the_drill_left_possible_is_demanded(record, verdict):
     assert checked(record).verdict == verdict
+
+
+def killed(target="n1", process="manager", at=3):
+    return replace(fault(at, "process_kill", target), params={"process": process})
+
+
+def checked_with_a_gap(faults, standby_role="standby"):
+    """Judge a run whose commits wait for no standby from 5 s to 7 s."""
+    observations = []
+    for at in range(10):
+        durability = "async" if 5 <= at <= 7 else "sync"
+        observations += [replace(seen(at, "n1", "primary", 1), durability=durability)]
+        observations += [seen(at, "n2", standby_role if at >= 4 else "standby", 1)]
+    history = Story(steady(0, 10), faults=faults, observations=observations).history()
+    return StillWorks().check(replace(history, features=FeatureRecord((SYNC,), (SYNC,))), 0)
+
+
+@pytest.mark.parametrize("process", ["manager", "patroni"])
+def test_commits_must_wait_for_a_standby_throughout_a_restart_of_the_primarys_manager(process):
+    finding = checked_with_a_gap([killed(process=process)])
+    assert finding.verdict == "fail"
+    assert "sync did not work for 2.0 s after the manager on n1 was killed" in finding.summary
+
+
+@pytest.mark.parametrize(
+    ("faults", "standby_role"),
+    [
+        ([killed()], ""),
+        ([killed("n2")], "standby"),
+        ([killed(process="postgres")], "standby"),
+        ([killed(), killed("n2", at=4)], "standby"),
+        ([killed("n2", at=2), killed()], "standby"),
+    ],
+)
+def test_a_gap_in_synchronous_replication_passes_if_a_standby_or_a_server_failed(faults, standby_role):
+    assert checked_with_a_gap(faults, standby_role).verdict == "pass"
 
 
 def test_a_lost_feature_is_named_with_advice():

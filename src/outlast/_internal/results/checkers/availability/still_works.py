@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
+from outlast._internal.results.checkers.availability.sync_lapses import find_sync_lapse
 from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
 from outlast._internal.results.checkers.causes.cause import Cause
 from outlast._internal.results.history.features import (
@@ -33,6 +34,8 @@ class StillWorks:
         record = history.features
         if record is None:
             return Finding(self.name, Verdict.UNKNOWN, "the run did not observe the cluster's features")
+        if lapse := find_sync_lapse(history, record):
+            record = replace(record, lapses=(*record.lapses, lapse))
         lapsed = {state.name for state in record.lapses}
         already_broken = tuple(
             _evidence(state, f"did not work before the faults: {state.detail}", was_broken=True)
