@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import fnmatch
-import functools
 import hashlib
 import re
 from collections.abc import Sequence
@@ -369,11 +368,12 @@ class Stack:
         return hashlib.sha256(repr(contents).encode()).hexdigest()[:8]
 
 
+_STATE_FIELDS: Final = {
+    kind: [member.name for member in fields(kind) if member.name not in _REMARKS]
+    for kind in (Stack, StackHost)
+}
+
+
 def _field_values(part: Stack | StackHost) -> list[object]:
-    values = (getattr(part, name) for name in _state_fields(type(part)))
+    values = (getattr(part, name) for name in _STATE_FIELDS[type(part)])
     return [value.copy() if isinstance(value, (list, dict, set)) else value for value in values]
-
-
-@functools.cache
-def _state_fields(kind: type[Stack | StackHost]) -> list[str]:
-    return [member.name for member in fields(kind) if member.name not in _REMARKS]

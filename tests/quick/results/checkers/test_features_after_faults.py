@@ -43,8 +43,8 @@ def test_only_what_the_drill_left_possible_is_demanded(record, verdict):
     assert checked(record).verdict == verdict
 
 
-def killed(target="n1", process="manager", at=3):
-    return replace(fault(at, "process_kill", target), params={"process": process})
+def killed(target="n1", at=3):
+    return fault(at, "process_kill", target)
 
 
 def checked_with_a_gap(faults, standby_role="standby"):
@@ -58,11 +58,10 @@ def checked_with_a_gap(faults, standby_role="standby"):
     return StillWorks().check(replace(history, features=FeatureRecord((SYNC,), (SYNC,))), 0)
 
 
-@pytest.mark.parametrize("process", ["manager", "patroni"])
-def test_commits_must_wait_for_a_standby_throughout_a_restart_of_the_primarys_manager(process):
-    finding = checked_with_a_gap([killed(process=process)])
+def test_commits_must_wait_for_a_standby_throughout_a_restart_of_the_primarys_manager():
+    finding = checked_with_a_gap([killed()])
     assert finding.verdict == "fail"
-    assert "sync did not work for 2.0 s after the manager on n1 was killed" in finding.summary
+    assert "sync did not work for 2.0 s after process_kill on n1" in finding.summary
 
 
 @pytest.mark.parametrize(
@@ -70,12 +69,12 @@ def test_commits_must_wait_for_a_standby_throughout_a_restart_of_the_primarys_ma
     [
         ([killed()], ""),
         ([killed("n2")], "standby"),
-        ([killed(process="postgres")], "standby"),
+        ([fault(3, "net_partition")], "standby"),
         ([killed(), killed("n2", at=4)], "standby"),
         ([killed("n2", at=2), killed()], "standby"),
     ],
 )
-def test_a_gap_in_synchronous_replication_passes_if_a_standby_or_a_server_failed(faults, standby_role):
+def test_a_gap_in_synchronous_replication_passes_if_a_standby_or_its_link_failed(faults, standby_role):
     assert checked_with_a_gap(faults, standby_role).verdict == "pass"
 
 

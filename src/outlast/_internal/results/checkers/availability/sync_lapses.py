@@ -1,4 +1,4 @@
-"""Finds the periods in which the death of the primary's cluster manager turned synchronous replication off.
+"""Finds the periods in which the death of a process on the primary's host turned synchronous replication off.
 
 A restarted Patroni 3.0.2 empties ``synchronous_standby_names``, while its DCS goes on naming a synchronous standby.
 It sets the parameter again only if it happens to choose another standby, so the end of the run may show nothing.
@@ -20,13 +20,13 @@ def find_sync_lapse(history: History, record: FeatureRecord) -> FeatureState | N
     if not working or any(state.kind is FeatureKind.SYNCHRONOUS for state in record.lapses):
         return None
     for fault in history.faults:
-        if fault.fault != "process_kill" or fault.params.get("process") not in ("manager", "patroni"):
+        if fault.fault != "process_kill":
             continue
         unprotected = [seen for seen in _while_undisturbed(history, fault) if seen.durability == "async"]
         if len(unprotected) > 1:
             first, last = unprotected[0], unprotected[-1]
             detail = (
-                f"for {seconds_between(first.at_ns, last.at_ns):.1f} s after the manager on {first.node} was killed: "
+                f"for {seconds_between(first.at_ns, last.at_ns):.1f} s after {fault.fault} on {first.node}: "
                 "synchronous_standby_names was empty, although no standby had failed"
             )
             return replace(working[0], level=0, detail=detail)
