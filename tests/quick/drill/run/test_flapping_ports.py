@@ -101,6 +101,25 @@ async def test_hangs_count_unless_the_route_lists_a_lost_host(watch, skipping_s,
     assert duty.state == state
 
 
+@pytest.mark.parametrize(("pattern", "state"), [("never", "untested"), ("again and again", "failed")])
+async def test_on_a_busy_machine_slow_probes_decide_nothing_but_failed_ones_do(
+    watch, monkeypatch, pattern, state
+):
+    class SlowPort(OnePort):
+        async def probe(self):
+            await asyncio.wait([asyncio.Future()], timeout=3.1)  # in virtual time
+            return await super().probe()
+
+    monkeypatch.setattr(entry_downtime, "too_busy", lambda *_: "this machine was too busy")
+    cluster = SlowPort(IS_DOWN[pattern])
+    await watch.observe_before(cluster)
+    async with watch.touring(cluster):
+        (duty,) = await watch.duties(cluster, [cluster.fault], now_ns(), LIMIT_S)
+    assert duty.state == state
+    finding = StillWorks().check(SimpleNamespace(features=await watch.observe_after(cluster, [])), 0)
+    assert finding.verdict == {"untested": "unknown", "failed": "fail"}[state]
+
+
 async def test_sparse_samples_cannot_miss_the_failures(watch, monkeypatch):
     monkeypatch.setattr(entry_downtime, "PERIOD_S_MIN", 4)
     cluster = OnePort(lambda at_s: 1 < at_s % 4 < 3 or at_s < 1)

@@ -15,8 +15,10 @@ from outlast._internal.base.units import NS_PER_S
 from outlast._internal.lab.interfaces.features import ClientEntry, EntryProbe
 from outlast._internal.lab.interfaces.wait import stop_polling
 from outlast._internal.results.checkers.availability.relapses import HANG_NS_MIN
+from outlast._internal.results.checkers.overload import too_busy
 from outlast._internal.results.history.features import FeatureKind, FeatureState
 from outlast._internal.results.history.history import STEADY_S, FaultRecord
+from outlast._internal.results.history.lateness import Lateness
 
 PERIOD_S_MIN: Final = 1.0
 SAMPLES_PER_S_MAX: Final = 3
@@ -188,6 +190,18 @@ class EntryDowntimes:
         if last.end_ns is None:
             return False
         return seconds_between(last.end_ns, now_ns()) >= (STEADY_S if last.has_relapsed else confirm_s)
+
+    def overload_doubt(self, route: str, lateness: Lateness | None) -> str:
+        """Return why overload may be all that keeps a route from being steady, or "".
+
+        That is so if its latest probes were only slow. Each starts a process, which a busy machine delays.
+        """
+        since_ns = now_ns() - int(2 * STEADY_S * NS_PER_S)
+        latest = [sample for sample in self._samples[route] if (sample.end_ns or now_ns()) >= since_ns]
+        if any(sample.works is False for sample in latest) or not any(sample.works for sample in latest):
+            return ""
+        reason = too_busy(lateness, tuple(self._faults), since_ns, now_ns())
+        return reason and f"its probes were slow, and {reason}"
 
     def _outages(self, route: str, since_ns: int) -> list[_Outage]:
         """Return the periods from a failed or slow probe to a success that no failure follows within ``STEADY_S``."""

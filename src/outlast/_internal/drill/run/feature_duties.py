@@ -20,6 +20,7 @@ from outlast._internal.results.history.coverage import NEEDS_HOSTS, WHOLE_CLUSTE
 from outlast._internal.results.history.duties import ARCHIVES, Duty
 from outlast._internal.results.history.features import FeatureKind, FeatureState, duty_of
 from outlast._internal.results.history.history import STEADY_S, FaultRecord
+from outlast._internal.results.history.lateness import Lateness
 
 ENTRY_WAIT_S_MIN: Final = 5.0
 KEEPS_FAILING: Final = f"it never worked for {STEADY_S:g} s without failing again"
@@ -67,15 +68,22 @@ class FeatureDuties:
     Args:
         before: The states of the features before the first fault.
         faults: The run's faults. The caller keeps this list up to date.
+        lateness: Returns the measurements of this machine's load so far.
 
     Attributes:
         failed: The state of each feature that has failed, by name. Its ``detail`` starts by saying when.
         proved: The names of the entries that have worked after a step.
+        doubt: Why overload left an entry undecided, or "". That prevents a pass, even if another step proves the entry.
     """
 
     def __init__(
-        self, cluster: Cluster, before: Sequence[FeatureState], faults: Sequence[FaultRecord] = ()
+        self,
+        cluster: Cluster,
+        before: Sequence[FeatureState],
+        faults: Sequence[FaultRecord] = (),
+        lateness: Callable[[], Lateness | None] = lambda: None,
     ) -> None:
+        self._lateness = lateness
         self._cluster, self._features = cluster, cast("ShowsFeatures", cluster)
         self._entries = self._features.client_entries()
         self._before = {state.name: state for state in before}
@@ -86,6 +94,7 @@ class FeatureDuties:
         self._visited: set[str | None] = set()
         self.failed: dict[str, FeatureState] = {}
         self.proved: set[str] = set()
+        self.doubt = ""
 
     @contextlib.asynccontextmanager
     async def watching(self) -> AsyncIterator[None]:
@@ -227,6 +236,9 @@ class FeatureDuties:
             return _duty(state, f"it could not be observed: {error.message}")
         if is_steady:
             return None
+        if doubt := self._downtimes.overload_doubt(entry.route, self._lateness()):
+            self.doubt = f"{state.name}: {doubt}"
+            return _duty(state, f"it could not be observed: {doubt}")
         return self._failure(
             replace(state, level=0, detail=KEEPS_FAILING, node=await entry.culprit()), step.when
         )

@@ -105,7 +105,8 @@ class FeatureWatch:
         if not isinstance(cluster, ShowsFeatures):
             yield
             return
-        self._duties = FeatureDuties(cluster, self._before.before if self._before else (), faults)
+        before = self._before.before if self._before else ()
+        self._duties = FeatureDuties(cluster, before, faults, self._watch.lateness)
         async with self._duties.watching():
             yield
 
@@ -127,6 +128,7 @@ class FeatureWatch:
             faults, since_ns, limit_s, partial(self._attempts, faults=faults)
         )
         self._lapses |= self._duties.failed
+        self._trouble = self._trouble or self._duties.doubt
         return duties
 
     def note_advanced_slots(self, position: str) -> None:
@@ -151,6 +153,7 @@ class FeatureWatch:
         attempts = partial(self._attempts, faults=faults)
         duties = await self._duties.at_end(self._duties.proved, faults, limit_s, attempts)
         self._lapses |= self._duties.failed
+        self._trouble = self._trouble or self._duties.doubt
         return duties
 
     @contextlib.asynccontextmanager
@@ -211,6 +214,10 @@ class FeatureWatch:
             has_watched = seconds_between(since_ns, now_ns()) >= confirm_s
             if not broken and (is_proved or has_watched):
                 break
+        for state in list(broken):
+            if doubt := downtimes.overload_doubt(state.name, self._watch.lateness()):
+                self._trouble = f"{state.name}: {doubt}"
+                broken.remove(state)
         if not _has_standby_left(cluster, faults):
             broken = [replace(state, level_max=0) for state in broken]
         self._note_lapses(broken, f"for as long as {fault.fault} on {', '.join(fault.targets)} lasted")
@@ -263,7 +270,7 @@ class FeatureWatch:
             ports = {port for port in ports if not self._port_samples.is_proved(port, confirm_s)}
             if not ports:
                 return
-        watch = FeatureDuties(cluster, record.before)
+        watch = FeatureDuties(cluster, record.before, lateness=self._watch.lateness)
         for duty in await watch.at_end(ports, faults, wait_s, partial(self._attempts, faults=faults)):
             if duty.state == "untested":
                 self._trouble = duty.reason
