@@ -58,10 +58,11 @@ def checked_with_a_gap(faults, standby_role="standby"):
     return StillWorks().check(replace(history, features=FeatureRecord((SYNC,), (SYNC,))), 0)
 
 
-def test_commits_must_wait_for_a_standby_throughout_a_restart_of_the_primarys_manager():
-    finding = checked_with_a_gap([killed()])
+@pytest.mark.parametrize("name", ["process_kill", "oom_kill", "crash_loop"])
+def test_commits_must_wait_for_a_standby_throughout_a_restart_of_the_primarys_manager(name):
+    finding = checked_with_a_gap([fault(3, name)])
     assert finding.verdict == "fail"
-    assert "sync did not work for 2.0 s after process_kill on n1" in finding.summary
+    assert f"sync did not work for 2.0 s after {name} on n1" in finding.summary
 
 
 @pytest.mark.parametrize(

@@ -194,7 +194,7 @@ class EntryDowntimes:
     def overload_doubt(self, route: str, lateness: Lateness | None) -> str:
         """Return why overload may be all that keeps a route from being steady, or "".
 
-        That is so if its latest probes were only slow. Each starts a process, which a busy machine delays.
+        That is so if its latest probes were slow but none failed, while the machine was too busy.
         """
         since_ns = now_ns() - int(2 * STEADY_S * NS_PER_S)
         latest = [sample for sample in self._samples[route] if (sample.end_ns or now_ns()) >= since_ns]

@@ -6,12 +6,17 @@ It sets the parameter again only if it happens to choose another standby, so the
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import math
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
+from operator import attrgetter
+from typing import Final
 
 from outlast._internal.base.clock import seconds_between
 from outlast._internal.results.history.features import FeatureKind, FeatureRecord, FeatureState
 from outlast._internal.results.history.history import FaultRecord, History, NodeObservation
+
+_KILLS: Final = ("process_kill", "oom_kill", "crash_loop")
 
 
 def find_sync_lapse(history: History, record: FeatureRecord) -> FeatureState | None:
@@ -20,7 +25,7 @@ def find_sync_lapse(history: History, record: FeatureRecord) -> FeatureState | N
     if not working or any(state.kind is FeatureKind.SYNCHRONOUS for state in record.lapses):
         return None
     for fault in history.faults:
-        if fault.fault != "process_kill":
+        if fault.fault not in _KILLS:
             continue
         unprotected = [seen for seen in _while_undisturbed(history, fault) if seen.durability == "async"]
         if len(unprotected) > 1:
@@ -38,26 +43,37 @@ def _while_undisturbed(history: History, fault: FaultRecord) -> Iterator[NodeObs
 
     They end with the next fault, or as soon as any node changes its role or stops responding.
     """
-    others = [other for other in history.faults if other is not fault]
-    if len(fault.targets) != 1 or any(_is_active(other, fault.started_ns) for other in others):
+    if len(fault.targets) != 1:
         return
-    nodes = sorted(
-        (seen for seen in history.observations if seen.source == "node"), key=lambda seen: seen.at_ns
-    )
-    before = {seen.node: seen for seen in nodes if seen.at_ns <= fault.started_ns}
-    target = before.get(fault.targets[0])
-    if target is None or target.durability != "sync" or not all(seen.role for seen in before.values()):
+    (target,) = fault.targets
+    observations = [seen for seen in history.observations if seen.source == "node"]
+    observations.sort(key=attrgetter("at_ns"))
+    before = {seen.node: seen for seen in observations if seen.at_ns <= fault.started_ns}
+    if not _is_protected(before, target):
         return
-    next_ns = min((other.started_ns for other in others if other.started_ns > fault.started_ns), default=None)
-    for seen in nodes:
+    until_ns = _alone_until_ns(history, fault)
+    for seen in observations:
         if seen.at_ns <= fault.started_ns:
             continue
         has_changed = seen.node not in before or seen.role != before[seen.node].role
-        if has_changed or (next_ns is not None and seen.at_ns >= next_ns):
+        if has_changed or seen.at_ns >= until_ns:
             return
-        if seen.node == target.node:
+        if seen.node == target:
             yield seen
 
 
-def _is_active(fault: FaultRecord, at_ns: int) -> bool:
-    return fault.started_ns <= at_ns and (fault.healed_ns is None or at_ns < fault.healed_ns)
+def _is_protected(nodes: Mapping[str, NodeObservation], primary: str) -> bool:
+    """Return whether all nodes responded, and the primary's commits waited for a standby."""
+    if primary not in nodes or nodes[primary].durability != "sync":
+        return False
+    return all(seen.role for seen in nodes.values())
+
+
+def _alone_until_ns(history: History, fault: FaultRecord) -> float:
+    """Return when the first other fault began that was not over before this one, or infinity."""
+    until_ns = math.inf
+    for other in history.faults:
+        was_over = other.healed_ns is not None and other.healed_ns <= fault.started_ns
+        if other is not fault and not was_over:
+            until_ns = min(until_ns, other.started_ns)
+    return until_ns
