@@ -47,13 +47,13 @@ def killed(target="n1", at=3):
     return fault(at, "process_kill", target)
 
 
-def checked_with_a_gap(faults, standby_role="standby"):
-    """Judge a run whose commits wait for no standby from 5 s to 7 s."""
+def checked_with_a_gap(faults, standby_down=()):
+    """Judge a run whose commits wait for no standby from 5 s to 7 s. The standby is down at the given times."""
     observations = []
     for at in range(10):
         durability = "async" if 5 <= at <= 7 else "sync"
         observations += [replace(seen(at, "n1", "primary", 1), durability=durability)]
-        observations += [seen(at, "n2", standby_role if at >= 4 else "standby", 1)]
+        observations += [seen(at, "n2", "" if at in standby_down else "standby", 1)]
     history = Story(steady(0, 10), faults=faults, observations=observations).history()
     return StillWorks().check(replace(history, features=FeatureRecord((SYNC,), (SYNC,))), 0)
 
@@ -65,18 +65,42 @@ def test_commits_must_wait_for_a_standby_throughout_a_restart_of_the_primarys_ma
     assert f"sync did not work for 2.0 s after {name} on n1" in finding.summary
 
 
+def command(at, host="n1", **params):
+    return replace(fault(at, "command", host), params=params)
+
+
 @pytest.mark.parametrize(
-    ("faults", "standby_role"),
+    ("faults", "standby_down", "expected"),
     [
-        ([killed()], ""),
-        ([killed("n2")], "standby"),
-        ([fault(3, "net_partition")], "standby"),
-        ([killed(), killed("n2", at=4)], "standby"),
-        ([killed("n2", at=2), killed()], "standby"),
+        ([command(3)], (), "2.0 s after the command on n1"),
+        ([command(2), command(4, "n2", title="resume")], (), "2.0 s after resume on n2"),
+        ([command(3), command(6, "n2")], (), "2.0 s after the command on n1"),
+        ([command(3), fault(6.5, "host_power_off")], (), "1.0 s after the command on n1"),
+        ([command(3)], (8,), "2.0 s after the command on n1"),
     ],
 )
-def test_a_gap_in_synchronous_replication_passes_if_a_standby_or_its_link_failed(faults, standby_role):
-    assert checked_with_a_gap(faults, standby_role).verdict == "pass"
+def test_a_command_must_not_turn_synchronous_replication_off_for_a_while(faults, standby_down, expected):
+    finding = checked_with_a_gap(faults, standby_down)
+    assert finding.verdict == "fail"
+    assert f"sync did not work for {expected}" in finding.summary
+
+
+@pytest.mark.parametrize(
+    ("faults", "standby_down"),
+    [
+        ([killed()], range(4, 10)),
+        ([killed("n2")], ()),
+        ([fault(3, "net_partition")], ()),
+        ([killed(), killed("n2", at=4)], ()),
+        ([killed("n2", at=2), killed()], ()),
+        ([command(1, "n2"), command(3)], (2,)),
+        ([command(3, "n2")], (7,)),
+        ([fault(2, "net_partition"), command(3)], ()),
+        ([command(8)], ()),
+    ],
+)
+def test_a_gap_in_synchronous_replication_passes_if_a_standby_or_its_link_failed(faults, standby_down):
+    assert checked_with_a_gap(faults, standby_down).verdict == "pass"
 
 
 def test_a_lost_feature_is_named_with_advice():

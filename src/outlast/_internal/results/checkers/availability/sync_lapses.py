@@ -1,4 +1,4 @@
-"""Finds the periods in which the death of a process on the primary's host turned synchronous replication off.
+"""Finds the periods in which a killed process or a user's command turned synchronous replication off.
 
 A restarted Patroni 3.0.2 empties ``synchronous_standby_names``, while its DCS goes on naming a synchronous standby.
 It sets the parameter again only if it happens to choose another standby, so the end of the run may show nothing.
@@ -7,16 +7,21 @@ It sets the parameter again only if it happens to choose another standby, so the
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from itertools import groupby
 from operator import attrgetter
 from typing import Final
 
 from outlast._internal.base.clock import seconds_between
+from outlast._internal.base.units import NS_PER_S
 from outlast._internal.results.history.features import FeatureKind, FeatureRecord, FeatureState
 from outlast._internal.results.history.history import FaultRecord, History, NodeObservation
 
 _KILLS: Final = ("process_kill", "oom_kill", "crash_loop")
+_COMMAND: Final = "command"
+_REACTION_NS: Final = 30 * NS_PER_S
+"""For how long after a server's restart a manager may still react to it, by ceasing to wait for a standby."""
 
 
 def find_sync_lapse(history: History, record: FeatureRecord) -> FeatureState | None:
@@ -24,21 +29,81 @@ def find_sync_lapse(history: History, record: FeatureRecord) -> FeatureState | N
     working = [state for state in record.before if state.kind is FeatureKind.SYNCHRONOUS and state.level]
     if not working or any(state.kind is FeatureKind.SYNCHRONOUS for state in record.lapses):
         return None
-    for fault in history.faults:
-        if fault.fault not in _KILLS:
-            continue
-        unprotected = [seen for seen in _while_undisturbed(history, fault) if seen.durability == "async"]
-        if len(unprotected) > 1:
-            first, last = unprotected[0], unprotected[-1]
+    observations = [seen for seen in history.observations if seen.source == "node"]
+    observations.sort(key=attrgetter("at_ns"))
+    gaps = [*_gaps_after_kills(history, observations), *_gaps_after_commands(history, observations)]
+    for event, gap in gaps:
+        if len(gap) > 1:
             detail = (
-                f"for {seconds_between(first.at_ns, last.at_ns):.1f} s after {fault.fault} on {first.node}: "
+                f"for {seconds_between(gap[0].at_ns, gap[-1].at_ns):.1f} s after {event}: "
                 "synchronous_standby_names was empty, although no standby had failed"
             )
             return replace(working[0], level=0, detail=detail)
     return None
 
 
-def _while_undisturbed(history: History, fault: FaultRecord) -> Iterator[NodeObservation]:
+def _gaps_after_kills(
+    history: History, observations: Sequence[NodeObservation]
+) -> Iterator[tuple[str, list[NodeObservation]]]:
+    """For each kill, yield its description and the observations in which its target waited for no standby."""
+    for fault in history.faults:
+        if fault.fault in _KILLS:
+            undisturbed = _while_undisturbed(history, observations, fault)
+            yield _described(fault), [seen for seen in undisturbed if seen.durability == "async"]
+
+
+def _gaps_after_commands(
+    history: History, observations: Sequence[NodeObservation]
+) -> Iterator[tuple[str, list[NodeObservation]]]:
+    """Yield each period without a synchronous standby that only a command explains, with that command's description.
+
+    A command on any host can do anything. One that restarts a standby may first tell the primary not to wait for it.
+    So a server that stops at any time in the period, or shortly before it, excuses the whole period.
+    """
+    commands = [fault for fault in history.faults if fault.fault == _COMMAND]
+    if not commands:
+        return
+    others = [fault for fault in history.faults if fault.fault != _COMMAND]
+    for period in _unprotected_periods(observations):
+        start_ns = period[0].at_ns
+        since_ns = start_ns - _REACTION_NS
+        earlier = [command for command in commands if command.started_ns <= start_ns]
+        not_over = [other for other in others if other.healed_ns is None or other.healed_ns > since_ns]
+        alone_until_ns = min((other.started_ns for other in not_over), default=math.inf)
+        gap = [seen for seen in period if seen.at_ns < alone_until_ns]
+        if earlier and gap and _kept_their_roles(observations, since_ns, gap[-1].at_ns):
+            yield _described(max(earlier, key=attrgetter("started_ns"))), gap
+
+
+def _unprotected_periods(observations: Sequence[NodeObservation]) -> Iterator[list[NodeObservation]]:
+    """Yield each unbroken series of a primary's observations in which its commits waited for no standby."""
+    for node in sorted({seen.node for seen in observations}):
+        of_node = [seen for seen in observations if seen.node == node]
+        for durability, period in groupby(of_node, attrgetter("durability")):
+            if durability == "async":
+                yield list(period)
+
+
+def _kept_their_roles(observations: Sequence[NodeObservation], since_ns: int, until_ns: int) -> bool:
+    """Return whether every node responded with one and the same role throughout a period."""
+    roles: dict[str, str] = {}
+    for seen in observations:
+        is_within = since_ns <= seen.at_ns <= until_ns
+        if is_within and (not seen.role or roles.setdefault(seen.node, seen.role) != seen.role):
+            return False
+    return True
+
+
+def _described(fault: FaultRecord) -> str:
+    name = fault.fault
+    if name == _COMMAND:
+        name = str(fault.params.get("title") or "the command")
+    return f"{name} on {', '.join(fault.targets)}"
+
+
+def _while_undisturbed(
+    history: History, observations: Sequence[NodeObservation], fault: FaultRecord
+) -> Iterator[NodeObservation]:
     """Yield the observations of a fault's only target, if it was a synchronous primary when the fault began.
 
     They end with the next fault, or as soon as any node changes its role or stops responding.
@@ -46,8 +111,6 @@ def _while_undisturbed(history: History, fault: FaultRecord) -> Iterator[NodeObs
     if len(fault.targets) != 1:
         return
     (target,) = fault.targets
-    observations = [seen for seen in history.observations if seen.source == "node"]
-    observations.sort(key=attrgetter("at_ns"))
     before = {seen.node: seen for seen in observations if seen.at_ns <= fault.started_ns}
     if not _is_protected(before, target):
         return
