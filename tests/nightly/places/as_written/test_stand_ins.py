@@ -88,6 +88,8 @@ def test_a_run_meets_the_programs_that_a_script_computes_and_hides(cluster_with,
         ("acme-pare-4 is missing", None),
         ("/opt/acme-pare is missing", None),
         ("a script ran prepare outside a service's start", None),
+        ("a script ran sudo acme-pare-2 as postgres", None),
+        ("a script ran sudo find as postgres", None),
     }
 
 
