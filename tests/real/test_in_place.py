@@ -62,6 +62,7 @@ def test_a_complete_assessment_agrees_with_the_client_and_changes_nothing(stagin
         "frozen-primary",
         "manager-hang",
         "primary-partition",
+        "vrrp-backup-cut-off",
     }
     assert (staging.cluster.health_problem(), staging.cluster.write_problem()) == ("", "")
     assert staging.configuration() == before
@@ -198,13 +199,15 @@ def test_a_standby_that_would_block_commits_is_not_promoted_and_the_others_are(s
     alter = "runuser -u postgres -- psql -c \"alter system {}\" -c 'select pg_reload_conf()'"
     block, reset = "set synchronous_standby_names = 'elsewhere'", "reset synchronous_standby_names"
     with staging.changed("db3", alter.format(block), alter.format(reset)):
-        refused = staging.run(*ASSESS, "--only", "switchover").json
+        refused = staging.run("switchover", "--to", "db3", "--lab", NAME).json
         assert list(staging.cluster.primaries()) == ["db1"]
-        moves = [
-            {"at": at, "action": "switchover", "params": {"to": to}} for at, to in ((2, "db2"), (9, "db1"))
-        ]
+        moves = [{"at": at, "action": "switchover"} for at in (2, 9)]
         drill = {"name": "moves", "workload": {"append": {"rate": 5}}, "duration": 25, "sequential": True}
         (file := staging.outlast.directory / "moves.json").write_text(json.dumps(drill | {"timeline": moves}))
         run = staging.run("drill", str(file), "--lab", NAME).json
-    assert "db3 cannot take over: ALTER SYSTEM" in refused["not_tested"][0]["reason"]
-    assert [fault["effective"] for fault in run["faults"]] == [True, True]
+    assert "db3 cannot take over: ALTER SYSTEM" in refused["error"]["message"]
+    assert [(fault["targets"], fault["effective"]) for fault in run["faults"]] == [
+        (["db1"], True),
+        (["db2"], True),
+    ]
+    assert list(staging.cluster.primaries()) == ["db1"]
