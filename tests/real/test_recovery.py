@@ -34,7 +34,7 @@ def test_the_lab_agrees_on_a_rebuild_and_a_restore(patch, works, own_production_
     production = own_production_of("debian")
     cluster, site = production.cluster, production.cluster.site
     for host in HOSTS:
-        site.run(host, "cat > /etc/cron.d/backup", f"{JOB}\n")
+        site.run(host, "cat > /etc/cron.d/backup; systemctl enable --now cron", f"{JOB}\n")
         recovery.set_replica_methods(cluster, host, FROM_BACKUP)
     site.run(FIRST, "patronictl edit-config --force --quiet --apply -", patch)
     recovery.wait_for_settings(cluster, has_restore_command=works)
