@@ -135,7 +135,7 @@ def command(batch: Sequence[Item], junit: Path) -> list[str]:
         return [*PYTEST, f"{MANUAL_TESTS}::{target}", f"--junitxml={junit}"]
     arguments = [OUTLAST, kind, target, "--json", *OPTIONS.get(target, ())]
     if kind == "assess":
-        arguments += ["--profile=fast", "--set=sync=off", "--budget=30m"]
+        arguments += ["--profile=fast", "--set=sync=off", "--budget=45m"]
     if kind == "suite":
         arguments += ["--only", ",".join(item.test for item in batch)]
     return arguments
