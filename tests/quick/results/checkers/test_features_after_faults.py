@@ -47,11 +47,11 @@ def killed(target="n1", at=3):
     return fault(at, "process_kill", target)
 
 
-def checked_with_a_gap(faults, standby_down=()):
+def checked_with_a_gap(faults, standby_down=(), in_gap="async"):
     """Judge a run whose commits wait for no standby from 5 s to 7 s. The standby is down at the given times."""
     observations = []
     for at in range(10):
-        durability = "async" if 5 <= at <= 7 else "sync"
+        durability = in_gap if 5 <= at <= 7 else "sync"
         observations += [replace(seen(at, "n1", "primary", 1), durability=durability)]
         observations += [seen(at, "n2", "" if at in standby_down else "standby", 1)]
     history = Story(steady(0, 10), faults=faults, observations=observations).history()
@@ -83,6 +83,13 @@ def test_a_command_must_not_turn_synchronous_replication_off_for_a_while(faults,
     finding = checked_with_a_gap(faults, standby_down)
     assert finding.verdict == "fail"
     assert f"sync did not work for {expected}" in finding.summary
+
+
+@pytest.mark.parametrize("value", ["local", "off"])
+def test_a_command_must_not_lower_synchronous_commit_for_a_while(value):
+    finding = checked_with_a_gap([command(3)], in_gap=value)
+    assert finding.verdict == "fail"
+    assert f"after the command on n1: synchronous_commit was {value}" in finding.summary
 
 
 @pytest.mark.parametrize(

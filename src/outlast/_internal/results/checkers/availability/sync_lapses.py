@@ -20,6 +20,11 @@ from outlast._internal.results.history.history import FaultRecord, History, Node
 
 _KILLS: Final = ("process_kill", "oom_kill", "crash_loop")
 _COMMAND: Final = "command"
+_WHY_UNPROTECTED: Final = {
+    "async": "synchronous_standby_names was empty",
+    "local": "synchronous_commit was local",
+    "off": "synchronous_commit was off",
+}
 _REACTION_NS: Final = 30 * NS_PER_S
 """For how long after a server's restart a manager may still react to it, by ceasing to wait for a standby."""
 
@@ -36,7 +41,7 @@ def find_sync_lapse(history: History, record: FeatureRecord) -> FeatureState | N
         if len(gap) > 1:
             detail = (
                 f"for {seconds_between(gap[0].at_ns, gap[-1].at_ns):.1f} s after {event}: "
-                "synchronous_standby_names was empty, although no standby had failed"
+                f"{_WHY_UNPROTECTED[gap[0].durability]}, although no standby had failed"
             )
             return replace(working[0], level=0, detail=detail)
     return None
@@ -80,7 +85,7 @@ def _unprotected_periods(observations: Sequence[NodeObservation]) -> Iterator[li
     for node in sorted({seen.node for seen in observations}):
         of_node = [seen for seen in observations if seen.node == node]
         for durability, period in groupby(of_node, attrgetter("durability")):
-            if durability == "async":
+            if durability in _WHY_UNPROTECTED:
                 yield list(period)
 
 
