@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+import subprocess
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -209,6 +211,39 @@ async def test_a_crontab_keeps_only_its_backup_lines_and_their_variables(tmp_pat
     assert crontab.split("\n") == [line if is_kept else "" for line, is_kept in lines.items()]
     assert files == copied
     assert (tmp_path / "out/db1/opt/tools/nightly").stat().st_mode & 0o100
+
+
+APT_JOB = ("etc/cron.daily/apt-compat", "usr/lib/apt/apt.systemd.daily")
+CLEANUP = "find /var/backups -mtime +1 -delete\n"
+
+
+def install_apts_job(root: Path, priority: str) -> None:
+    """Copy APT's daily job from this machine, with what dpkg knows about it."""
+    status = subprocess.check_output(["dpkg-query", "--status", "apt"], text=True)
+    files = {name: Path("/", name).read_text() for name in (APT_JOB[0], "var/lib/dpkg/info/format")}
+    files |= {
+        f"var/lib/dpkg/info/{path.name}": path.read_text()
+        for path in Path("/var/lib/dpkg/info").glob("apt.*")
+    }
+    files["var/lib/dpkg/status"] = re.sub(r"(?m)^Priority: .*", f"Priority: {priority}", status)
+    write_files(root, files | {"etc/debian_version": "12\n", "etc/passwd": USERS})
+
+
+@pytest.mark.parametrize(
+    ("priority", "added", "is_copied"),
+    [
+        pytest.param("required", "", False, id="as-shipped"),
+        pytest.param("required", CLEANUP, True, id="edited"),
+        pytest.param("optional", "", True, id="not-of-the-base-system"),
+    ],
+)
+async def test_apts_daily_job_is_no_cleanup_of_backups(tmp_path, priority, added, is_copied):
+    access = host(tmp_path, 1)
+    install_apts_job(tmp_path / "db1", priority)
+    with (tmp_path / "db1" / APT_JOB[0]).open("a") as job:
+        job.write(added)
+    await collect_hosts([access], tmp_path / "out")
+    assert sorted(further_files(tmp_path / "out/db1")) == (list(APT_JOB) if is_copied else [])
 
 
 JOB = "0 1 * * * postgres pgbackrest backup\n"

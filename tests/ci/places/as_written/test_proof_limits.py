@@ -100,6 +100,7 @@ def test_usual_surroundings_raise_no_doubt(doubt):
         "/etc/tmpfiles.d/base.conf": "d /srv/base 0750 postgres postgres -",
         "/etc/security/limits.d/pg.conf": "postgres soft nofile 65536\nwww-data hard fsize 1000",
         "/etc/cron.allow": "postgres",
+        "/etc/rc.local": "cd ${0%/*}",
         "/etc/profile.d/pg.sh": "export BACKUPS=/srv/base",
         "/opt/restore.sh": "#!/bin/sh\ncp -a /srv/base/last /srv/restored",
         CRONTAB: "0 8 * * * postgres du -sh /srv/base | logger",

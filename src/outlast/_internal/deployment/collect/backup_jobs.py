@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import posixpath
 import re
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final
 
 from outlast._internal.deployment.collect import scripts
@@ -103,7 +103,7 @@ class BackupJobs:
         self._is_debian = bool(found["debian"])
         self._ignored = found["ignored"]
         for path, text in (await self._reader.read(found["periodic"])).items():
-            if await self._add_needs(text, posixpath.dirname(path)):
+            if await self._add_needs(text, posixpath.dirname(path), script=path):
                 self.files[path] = text
         for path, text in (await self._reader.read(found["crontab"])).items():
             await self._add_crontab(path, text)
@@ -118,19 +118,21 @@ class BackupJobs:
             self.directories.update(mention.directory for mention in directories_named(path, text))
             self.directories.update(directories_created(text), _PGBACKREST_DIRECTORY.findall(text))
 
-    async def _add_needs(self, commands: str, directory: str = "", variables: str = "") -> str:
+    async def _add_needs(
+        self, commands: str, directory: str = "", variables: str = "", script: str = ""
+    ) -> str:
         """If a job takes or deletes backups, add the files that it needs and return all its code. Otherwise return "".
 
         Args:
             variables: The assignments that are in effect for the job, one on each line.
+            script: The file whose text ``commands`` is, or "" for a command of a crontab or a service.
         """
         expanded = with_constants(f"{variables}\n{commands}").split("\n")
         commands = "\n".join(expanded[variables.count("\n") + 1 :])
         called = await self._reader.scripts_of(commands, directory)
-        texts = [commands, *called.values()]
-        if not any(takes_backup(text) or _may_delete_backups(text) for text in texts):
+        if not await self._handles_backups({**called, script: commands}):
             return ""
-        code = "\n".join(with_constants(code_of(text)) for text in texts)
+        code = "\n".join(with_constants(code_of(text)) for text in [commands, *called.values()])
         self.files |= called
         if "pgbackrest" in code.lower():
             await self._add_pgbackrest_configuration(f"{variables}\n{code}")
@@ -138,6 +140,19 @@ class BackupJobs:
         if logs := files_of_root(code):
             self.files |= dict.fromkeys((await ask(self._reader.access, scripts.EXISTING, logs))["path"], "")
         return code
+
+    async def _handles_backups(self, texts: Mapping[str, str]) -> bool:
+        """Return whether a job's texts, by path, take backups or may delete them.
+
+        The base system's own scripts do not count: APT's has an archive and backups too, but of packages.
+        """
+        if any(map(takes_backup, texts.values())):
+            return True
+        deleting = {path for path, text in texts.items() if _may_delete_backups(text)}
+        if not deleting:
+            return False
+        of_system = await ask(self._reader.access, scripts.BASE_SYSTEM_FILES, sorted(filter(None, deleting)))
+        return not deleting <= of_system["path"].keys()
 
     async def _add_environment(self, code: str) -> None:
         """Add the variables of /etc/environment that a job needs. PAM passes them to cron's jobs."""

@@ -162,6 +162,16 @@ for path in /etc/systemd/system/*.timer.d/*.conf /usr/lib/systemd/system/*.timer
   [ -f "$path" ] && record timer-drop-in "$path"
 done
 """
+# Lists the files that are still as a package of Debian's or Ubuntu's base system shipped them.
+BASE_SYSTEM_FILES: Final = r"""
+for path; do
+  package=$(dpkg-query -S "$path") && sum=$(md5sum < "$path") || continue
+  package=${package%%: *} sum=${sum%% *}
+  case $(dpkg-query -W -f '${Priority}' "$package") in required|important) ;; *) continue;; esac
+  { dpkg-query -W -f '${Conffiles}\n' "$package"; dpkg-query --control-show "$package" md5sums; } |
+    grep -qxF -e " $path $sum" -e "$sum  ${path#/}" && record path "$path"
+done
+"""
 UNKNOWN_USERS: Final = 'for user; do id -u -- "$user" >/dev/null || record unknown "$user"; done'
 EXISTING: Final = 'for path; do [ -f "$path" ] && record path "$path"; done'
 NOT_EMPTY: Final = 'for path; do [ -s "$path" ] && record path "$path"; done'

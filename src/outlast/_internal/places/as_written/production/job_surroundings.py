@@ -37,7 +37,7 @@ from outlast._internal.places.as_written.production.pgbackrest import (
 )
 from outlast._internal.places.as_written.production.settings import recovery_settings
 
-_NAMED: Final = re.compile(r"(?<![\w./})*])/[\w*?][\w./*?@+-]*")
+_NAMED: Final = re.compile(r"(?<![\w./})*%])/[\w*?][\w./*?@+-]*")
 _SYSTEM_DIRECTORY: Final = re.compile(
     r"/(dev|proc|sys|s?bin|lib(64)?|usr/(s?bin|lib(64)?|share|pgsql-\d+))(/.*)?|/(etc|run|tmp|usr|var|root)?"
     r"|/usr/local(/s?bin)?|/var/(cache|lib|lock|log|run|spool|tmp)|/run/lock|/etc/(default|sysconfig|cron\.\w+)"
