@@ -17,6 +17,19 @@ until [ -z "$({NAMES})" ]; do sleep 0.2; done
 sleep 2
 {CTL} edit-config --force --set synchronous_mode=true
 """
+ASYNCHRONOUS = (
+    """$(psql -Atc "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'async'")"""
+)
+RESTART = f"{CTL} restart --force $({CTL} list --format tsv | awk 'NR == 2 {{print $1}}') {ASYNCHRONOUS}"
+
+
+def lowered(alter, reload_after_reset=True):
+    """Return a command that lowers synchronous_commit for three seconds."""
+    reload = '-c "SELECT pg_reload_conf()"'
+    return f"""
+    psql -c "ALTER {alter} SET synchronous_commit = local" {reload}; sleep 3
+    psql -c "ALTER {alter} RESET synchronous_commit" {reload * reload_after_reset}
+    """
 
 
 @pytest.fixture
@@ -31,10 +44,18 @@ def site(tmp_path):
 @pytest.mark.parametrize(
     ("command", "verdict", "summary"),
     [
-        (FOR_A_WHILE, "fail", "synchronous_standby_names was empty, although no standby had failed"),
+        (
+            FOR_A_WHILE,
+            "fail",
+            "synchronous_standby_names was empty, although no synchronous standby had failed",
+        ),
+        (f"set -e; {RESTART}{FOR_A_WHILE}", "fail", "synchronous_standby_names was empty"),
+        (lowered("SYSTEM"), "fail", "synchronous_commit was local"),
+        (lowered("SYSTEM", reload_after_reset=False), "fail", "synchronous_commit was local"),
+        (lowered("ROLE ALL"), "fail", "synchronous_commit was local"),
         (f"{CTL} pause --wait; {CTL} resume --wait", "pass", "still working: synchronous replication"),
     ],
-    ids=["off-and-on", "pause-and-resume"],
+    ids=["off-and-on", "after-a-restart", "system", "reset-not-loaded", "roles", "pause-and-resume"],
 )
 def test_commits_must_wait_for_a_standby_throughout(site, tmp_path, command, verdict, summary):
     step = {"at": 1, "action": "command", "on": "primary", "params": {"user": "postgres", "run": command}}

@@ -47,13 +47,14 @@ def killed(target="n1", at=3):
     return fault(at, "process_kill", target)
 
 
-def checked_with_a_gap(faults, standby_down=(), in_gap="async"):
+def checked_with_a_gap(faults, standby_down=(), in_gap="async", standby_was="sync"):
     """Judge a run whose commits wait for no standby from 5 s to 7 s. The standby is down at the given times."""
     observations = []
     for at in range(10):
         durability = in_gap if 5 <= at <= 7 else "sync"
         observations += [replace(seen(at, "n1", "primary", 1), durability=durability)]
         observations += [seen(at, "n2", "" if at in standby_down else "standby", 1)]
+        observations += [replace(seen(at, "n2", "", 0), source="replication", durability=standby_was)]
     history = Story(steady(0, 10), faults=faults, observations=observations).history()
     return StillWorks().check(replace(history, features=FeatureRecord((SYNC,), (SYNC,))), 0)
 
@@ -72,11 +73,11 @@ def command(at, host="n1", **params):
 @pytest.mark.parametrize(
     ("faults", "standby_down", "expected"),
     [
-        ([command(3)], (), "2.0 s after the command on n1"),
-        ([command(2), command(4, "n2", title="resume")], (), "2.0 s after resume on n2"),
-        ([command(3), command(6, "n2")], (), "2.0 s after the command on n1"),
-        ([command(3), fault(6.5, "host_power_off")], (), "1.0 s after the command on n1"),
-        ([command(3)], (8,), "2.0 s after the command on n1"),
+        ([command(3)], (), "2.0 s once the command on n1 had begun"),
+        ([command(2), command(4, "n2", title="resume")], (), "2.0 s once resume on n2 had begun"),
+        ([command(3), command(6, "n2")], (), "2.0 s once the command on n1 had begun"),
+        ([command(3), fault(6.5, "host_power_off")], (), "1.0 s once the command on n1 had begun"),
+        ([command(3)], (8,), "2.0 s once the command on n1 had begun"),
     ],
 )
 def test_a_command_must_not_turn_synchronous_replication_off_for_a_while(faults, standby_down, expected):
@@ -89,7 +90,7 @@ def test_a_command_must_not_turn_synchronous_replication_off_for_a_while(faults,
 def test_a_command_must_not_lower_synchronous_commit_for_a_while(value):
     finding = checked_with_a_gap([command(3)], in_gap=value)
     assert finding.verdict == "fail"
-    assert f"after the command on n1: synchronous_commit was {value}" in finding.summary
+    assert f"the command on n1 had begun: synchronous_commit was {value}" in finding.summary
 
 
 @pytest.mark.parametrize(
@@ -108,6 +109,19 @@ def test_a_command_must_not_lower_synchronous_commit_for_a_while(value):
 )
 def test_a_gap_in_synchronous_replication_passes_if_a_standby_or_its_link_failed(faults, standby_down):
     assert checked_with_a_gap(faults, standby_down).verdict == "pass"
+
+
+def test_the_restart_of_an_asynchronous_standby_explains_no_gap():
+    finding = checked_with_a_gap([command(1)], standby_down=(2,), standby_was="async")
+    assert finding.verdict == "fail"
+    assert finding.cause.remedy.startswith("Change the commands")
+
+
+@pytest.mark.parametrize("standby_was", ["sync", ""])
+def test_a_gap_that_a_restart_explains_is_still_reported(standby_was):
+    finding = checked_with_a_gap([command(1)], standby_down=(2,), standby_was=standby_was)
+    assert finding.verdict == "pass"
+    assert "commits waited for no standby for 2.0 s, which is not counted" in finding.summary
 
 
 def test_a_lost_feature_is_named_with_advice():

@@ -133,7 +133,9 @@ class Observer:
                 self.observations.append(seen)
             self._last[key] = seen
 
-    def note_lag(self, standby: str, state: str, lag_s: float, lag_bytes: int | None) -> None:
+    def note_lag(
+        self, standby: str, state: str, lag_s: float, lag_bytes: int | None, durability: str = ""
+    ) -> None:
         """Record a standby's replication lag.
 
         Not every sample is stored. A stored sample carries the highest ``lag_s`` since the previous stored sample,
@@ -142,7 +144,9 @@ class Observer:
         lag_s = max(lag_s, self._longest.get(standby, 0.0))
         kept = len(self.observations)
         self.note(
-            NodeObservation(now_ns(), standby, "replication", "", 0, 0, state, "", round(lag_s, 6), lag_bytes)
+            NodeObservation(
+                now_ns(), standby, "replication", "", 0, 0, state, durability, round(lag_s, 6), lag_bytes
+            )
         )
         self._longest[standby] = 0.0 if len(self.observations) > kept else lag_s
 

@@ -17,7 +17,9 @@ class ObservationSink(Protocol):
         """Record a node's state."""
         ...
 
-    def note_lag(self, standby: str, state: str, lag_s: float, lag_bytes: int | None) -> None:
+    def note_lag(
+        self, standby: str, state: str, lag_s: float, lag_bytes: int | None, durability: str = ""
+    ) -> None:
         """Record how far a standby is behind the node that it replicates from."""
         ...
 

@@ -21,7 +21,8 @@ _SYNC_STATES: Final = f"SELECT sync_state FROM {SENDERS} AS senders"
 # The rows are JSON because the columns differ between versions.
 _SLOTS: Final = "SELECT row_to_json(s) FROM pg_replication_slots s WHERE NOT temporary"
 _SYNC_ADVICE: Final = (
-    "Give every node that may be promoted the same synchronous_commit, and standbys that may become synchronous. "
+    "Every node that may be promoted needs a synchronous_commit that waits for a standby, such as on, and standbys "
+    "that may become synchronous. "
     "Unless the manager sets synchronous_standby_names, each node's value must name the other nodes. "
     "If you use Patroni 3.0.2, its restart on the primary can empty that setting: restart Patroni on the standby that "
     "it lists as synchronous, and upgrade."

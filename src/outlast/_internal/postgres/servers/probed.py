@@ -41,6 +41,7 @@ from outlast._internal.results.history.history import NO_POSITION, NodeObservati
 
 RECONNECT_S: Final = 0.2
 LAGS_EVERY_NS: Final = NS_PER_S // 2
+_COMMIT_EVERY_NS: Final = NS_PER_S // 2
 _CASCADES_EVERY_NS: Final = 3 * NS_PER_S
 """How often a standby that has no standbys of its own is asked whether it has gained one."""
 SAMPLE_TIMEOUT_S: Final = 1.0
@@ -78,6 +79,8 @@ class ProbedServers(ABC):
     toured_workload = "append"
     synchronous_commit = ""
     """The clients' value of synchronous_commit if it is known to differ from the servers' files, or else ""."""
+    _follows_commit = False
+    """Whether a step of a run can change synchronous_commit, so that the observer must read it again and again."""
     _prepares_probes = False
     """Whether probes use prepared statements.
 
@@ -159,7 +162,8 @@ class ProbedServers(ABC):
             if self._prepares_probes:
                 connection.prepare_threshold = 1
             try:
-                await _sample(node, connection, sink, await self._client_commit(connection))
+                commit = _CommitSetting(connection, self._client_commit, may_change=self._follows_commit)
+                await _sample(node, connection, sink, commit)
             except psycopg.Error, OSError, TimeoutError:
                 sink.note(NodeObservation(now_ns(), node, "node", "", 0, 0, "unreachable"))
             finally:
@@ -214,11 +218,36 @@ class ProbedServers(ABC):
         return cast("float", seconds)
 
 
-async def _sample(node: str, connection: Connection, sink: ObservationSink, commit: str) -> None:
-    try:
-        commit = commit or await _text(connection, views.COMMIT_SETTING)
-    except psycopg.errors.InsufficientPrivilege:
-        commit = ""  # This role cannot read pg_file_settings, so assume PostgreSQL's default.
+class _CommitSetting:
+    """The synchronous_commit with which the clients of one server commit."""
+
+    def __init__(
+        self, connection: Connection, of_clients: Callable[[Connection], Awaitable[str]], *, may_change: bool
+    ) -> None:
+        self._connection, self._of_clients, self._may_change = connection, of_clients, may_change
+        self._value = ""
+        self._read_ns: int | None = None
+        self._in_files = ""
+        self._loaded_at: str | None = None
+
+    async def current(self) -> str:
+        """Return the value, or "" for PostgreSQL's default."""
+        if self._read_ns is None or (self._may_change and now_ns() - self._read_ns >= _COMMIT_EVERY_NS):
+            self._read_ns = now_ns()
+            self._value = await self._of_clients(self._connection) or await self._of_server()
+        return self._value
+
+    async def _of_server(self) -> str:
+        """Return the value in the files. An edit counts only once the server has loaded it."""
+        loaded_at = await _text(self._connection, views.CONF_LOADED_AT) if self._may_change else ""
+        if loaded_at != self._loaded_at:
+            self._loaded_at = loaded_at
+            with contextlib.suppress(psycopg.errors.InsufficientPrivilege):
+                self._in_files = await _text(self._connection, views.COMMIT_SETTING)
+        return self._in_files
+
+
+async def _sample(node: str, connection: Connection, sink: ObservationSink, commit: _CommitSetting) -> None:
     synced = await _text(connection, views.FSYNC) != "off"
     is_shown = await within(connection, sees_replication(connection), SAMPLE_TIMEOUT_S)
     lags_ns, has_standbys = 0, False
@@ -228,7 +257,7 @@ async def _sample(node: str, connection: Connection, sink: ObservationSink, comm
         sink.note_latency(seconds_between(asked_ns, now_ns()))
         role, waits = "standby", ""
         if not seen.in_recovery:
-            role, waits = "primary", durability(commit, seen.standby_names)
+            role, waits = "primary", durability(await commit.current(), seen.standby_names)
         if not is_shown:
             seen = await within(connection, with_marked_timeline(connection, seen), SAMPLE_TIMEOUT_S)
         state = NO_POSITION if _refuses_position(connection) else "running"
@@ -243,7 +272,10 @@ async def _sample(node: str, connection: Connection, sink: ObservationSink, comm
             standbys = await within(connection, views.standby_views(connection), SAMPLE_TIMEOUT_S)
             lags_ns, has_standbys = asked_ns, bool(standbys)
             for standby in standbys:
-                sink.note_lag(standby.name, standby.state, standby.replay_lag_s or 0.0, standby.lag_bytes)
+                waits = "async" if standby.sync == "async" else "sync"
+                sink.note_lag(
+                    standby.name, standby.state, standby.replay_lag_s or 0.0, standby.lag_bytes, waits
+                )
         await sink.pause(may_slow_down=seen.in_recovery)
 
 

@@ -13,6 +13,8 @@ STILL_WORKS: Final = "still_works"
 """The name of the check that compares the features before and after the faults. Its limit has the same name."""
 ALREADY_BROKEN: Final = "already_broken"
 """A key in the evidence of the ``still_works`` check. It records whether a feature was broken before the faults."""
+FINAL_LEVEL: Final = "final_level"
+"""A key in the same evidence. It holds the last ``level`` of a feature that was not restored."""
 WITHOUT_STANDBY: Final = "without_standby"
 """A key in the same evidence. It is set if the feature lapsed while the faults left no standby."""
 

@@ -137,6 +137,7 @@ class NodeObservation:
         durability: What a primary waits for before it acknowledges a commit. It is ``off`` (nothing),
             ``local`` (its own disk, because of ``synchronous_commit``), ``async`` (its own disk, because no
             standby is named) or ``sync`` (a standby). It is "" for other nodes, or if it is unknown.
+            For the source ``replication``, it is ``sync`` if commits may wait for that standby, or else ``async``.
         replay_lag_s: For the source ``replication``, the standby's highest lag since the previous
             observation.
         lag_bytes: For the source ``replication``, how much WAL the standby has not yet replayed.

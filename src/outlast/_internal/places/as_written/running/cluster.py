@@ -91,6 +91,7 @@ class StackCluster(HostControl, FeaturedServers):
     """A running lab whose sandboxed hosts run the user's own files, with any cluster manager."""
 
     waits = staticmethod(waits)
+    _follows_commit = True
     _prepares_probes = True
     _may_switch_wal = True
     standby_site: StandbySite | None = None

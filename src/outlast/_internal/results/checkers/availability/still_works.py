@@ -6,11 +6,15 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
-from outlast._internal.results.checkers.availability.sync_lapses import find_sync_lapse
+from outlast._internal.results.checkers.availability.sync_lapses import (
+    describe_explained_gap,
+    find_sync_lapse,
+)
 from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
 from outlast._internal.results.checkers.causes.cause import Cause
 from outlast._internal.results.history.features import (
     ALREADY_BROKEN,
+    FINAL_LEVEL,
     STILL_WORKS,
     WITHOUT_STANDBY,
     FeatureRecord,
@@ -45,11 +49,11 @@ class StillWorks:
         if record.trouble and not lapsed:
             summary = f"the cluster's features could not be observed: {record.trouble}"
             return Finding(self.name, Verdict.UNKNOWN, summary, limit=True, evidence=already_broken)
-        lost = [] if record.trouble else record.lost
+        lost = [] if record.trouble else [_with_advice_of(lapse, state) for state in record.lost]
         lapses = [state for state in record.lapses if all(state.name != other.name for other in lost)]
         if lost or lapses:
             evidence = (
-                *(_evidence(state, f"no longer works as before: {state.detail}") for state in lost),
+                *map(_loss_evidence, lost),
                 *map(_lapse_evidence, lapses),
             )
             return Finding(
@@ -61,14 +65,25 @@ class StillWorks:
                 evidence=(*evidence, *already_broken),
                 cause=_cause(lost, lapses),
             )
-        clauses = [*_passing_clauses(record), *(piece.message for piece in already_broken)]
-        summary = "; ".join(clauses) or "there was no feature to compare"
+        clauses = [*_passing_clauses(record), describe_explained_gap(history, record)]
+        clauses += [piece.message for piece in already_broken]
+        summary = "; ".join(filter(None, clauses)) or "there was no feature to compare"
         return Finding(self.name, Verdict.PASS, summary, value=True, limit=True, evidence=already_broken)
+
+
+def _with_advice_of(lapse: FeatureState | None, lost: FeatureState) -> FeatureState:
+    """Return a lost feature with the advice of its lapse, if it has one, since the lapse shows the cause."""
+    return replace(lost, advice=lapse.advice) if lapse and lapse.name == lost.name else lost
 
 
 def _evidence(state: FeatureState, predicate: str, *, was_broken: bool = False) -> Evidence:
     message = f"{state.name} {predicate}"
     return Evidence(message, (), {"feature": state.kind.value, ALREADY_BROKEN: was_broken})
+
+
+def _loss_evidence(state: FeatureState) -> Evidence:
+    evidence = _evidence(state, f"no longer works as before: {state.detail}")
+    return replace(evidence, details={**evidence.details, FINAL_LEVEL: state.level})
 
 
 def _lapse_evidence(state: FeatureState) -> Evidence:
@@ -97,7 +112,9 @@ def _cause(lost: Sequence[FeatureState], lapses: Sequence[FeatureState]) -> Caus
     if lost:
         sentences.append(f"After the faults, the cluster did not restore {_names(lost)}.")
     if lapses:
-        sentences.append(f"The workload kept writing, but the cluster was left without {_names(lapses)}.")
+        sentences.append(
+            f"The workload kept writing, but for a while the cluster was without {_names(lapses)}."
+        )
     states = [*lost, *lapses]
     return Cause(
         rule=f"{states[0].kind}-lost",

@@ -7,7 +7,7 @@ It sets the parameter again only if it happens to choose another standby, so the
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import groupby
 from operator import attrgetter
@@ -25,45 +25,84 @@ _WHY_UNPROTECTED: Final = {
     "local": "synchronous_commit was local",
     "off": "synchronous_commit was off",
 }
+_COMMAND_ADVICE: Final = (
+    "Change the commands so that they leave synchronous replication on. While it is off, a failover can lose "
+    "committed writes."
+)
 _REACTION_NS: Final = 30 * NS_PER_S
 """For how long after a server's restart a manager may still react to it, by ceasing to wait for a standby."""
 
 
 def find_sync_lapse(history: History, record: FeatureRecord) -> FeatureState | None:
     """Return the first such lapse, or None. A lapse that the record already has is not found again."""
-    working = [state for state in record.before if state.kind is FeatureKind.SYNCHRONOUS and state.level]
+    working = _working_before(record)
     if not working or any(state.kind is FeatureKind.SYNCHRONOUS for state in record.lapses):
         return None
-    observations = [seen for seen in history.observations if seen.source == "node"]
-    observations.sort(key=attrgetter("at_ns"))
-    gaps = [*_gaps_after_kills(history, observations), *_gaps_after_commands(history, observations)]
-    for event, gap in gaps:
+    observations = _of_nodes(history)
+    for fault, gap in (
+        *_gaps_after_kills(history, observations),
+        *_gaps_after_commands(history, observations),
+    ):
         if len(gap) > 1:
-            detail = (
-                f"for {seconds_between(gap[0].at_ns, gap[-1].at_ns):.1f} s after {event}: "
-                f"{_WHY_UNPROTECTED[gap[0].durability]}, although no standby had failed"
-            )
-            return replace(working[0], level=0, detail=detail)
+            return _lapse(working, fault, gap)
     return None
+
+
+def describe_explained_gap(history: History, record: FeatureRecord) -> str:
+    """Return a clause on the longest gap in a run of commands that has no lapse, or "" if there was none."""
+    if not _working_before(record) or all(fault.fault != _COMMAND for fault in history.faults):
+        return ""
+    longest_s = max(map(_length_s, _unprotected_periods(_of_nodes(history))), default=0.0)
+    if not longest_s:
+        return ""
+    return (
+        f"commits waited for no standby for {longest_s:.1f} s, which is not counted, because a server's stop or "
+        "another fault can explain it"
+    )
+
+
+def _working_before(record: FeatureRecord) -> FeatureState | None:
+    working = (state for state in record.before if state.kind is FeatureKind.SYNCHRONOUS and state.level)
+    return next(working, None)
+
+
+def _of_nodes(history: History) -> list[NodeObservation]:
+    return sorted((seen for seen in history.observations if seen.source == "node"), key=attrgetter("at_ns"))
+
+
+def _length_s(gap: Sequence[NodeObservation]) -> float:
+    return seconds_between(gap[0].at_ns, gap[-1].at_ns)
+
+
+def _lapse(working: FeatureState, fault: FaultRecord, gap: Sequence[NodeObservation]) -> FeatureState:
+    hosts = ", ".join(fault.targets)
+    when, advice = f"after {fault.fault} on {hosts}", working.advice
+    if fault.fault == _COMMAND:
+        when = f"once {fault.params.get('title') or 'the command'} on {hosts} had begun"
+        advice = _COMMAND_ADVICE
+    why = _WHY_UNPROTECTED[gap[0].durability]
+    detail = f"for {_length_s(gap):.1f} s {when}: {why}, although no synchronous standby had failed"
+    return replace(working, level=0, detail=detail, advice=advice)
 
 
 def _gaps_after_kills(
     history: History, observations: Sequence[NodeObservation]
-) -> Iterator[tuple[str, list[NodeObservation]]]:
-    """For each kill, yield its description and the observations in which its target waited for no standby."""
+) -> Iterator[tuple[FaultRecord, list[NodeObservation]]]:
+    """For each kill, yield it with the observations in which its target waited for no standby."""
     for fault in history.faults:
         if fault.fault in _KILLS:
             undisturbed = _while_undisturbed(history, observations, fault)
-            yield _described(fault), [seen for seen in undisturbed if seen.durability == "async"]
+            yield fault, [seen for seen in undisturbed if seen.durability == "async"]
 
 
 def _gaps_after_commands(
     history: History, observations: Sequence[NodeObservation]
-) -> Iterator[tuple[str, list[NodeObservation]]]:
-    """Yield each period without a synchronous standby that only a command explains, with that command's description.
+) -> Iterator[tuple[FaultRecord, list[NodeObservation]]]:
+    """Yield each period without a synchronous standby that only a command explains, with that command.
 
     A command on any host can do anything. One that restarts a standby may first tell the primary not to wait for it.
-    So a server that stops at any time in the period, or shortly before it, excuses the whole period.
+    So a server that stops at any time in the period, or shortly before it, excuses the whole period. An
+    asynchronous standby does not, since no commit waited for it.
     """
     commands = [fault for fault in history.faults if fault.fault == _COMMAND]
     if not commands:
@@ -76,8 +115,9 @@ def _gaps_after_commands(
         not_over = [other for other in others if other.healed_ns is None or other.healed_ns > since_ns]
         alone_until_ns = min((other.started_ns for other in not_over), default=math.inf)
         gap = [seen for seen in period if seen.at_ns < alone_until_ns]
-        if earlier and gap and _kept_their_roles(observations, since_ns, gap[-1].at_ns):
-            yield _described(max(earlier, key=attrgetter("started_ns"))), gap
+        may_stop = _asynchronous_standbys(history, since_ns, start_ns)
+        if earlier and gap and _kept_their_roles(observations, since_ns, gap[-1].at_ns, may_stop):
+            yield max(earlier, key=attrgetter("started_ns")), gap
 
 
 def _unprotected_periods(observations: Sequence[NodeObservation]) -> Iterator[list[NodeObservation]]:
@@ -89,21 +129,27 @@ def _unprotected_periods(observations: Sequence[NodeObservation]) -> Iterator[li
                 yield list(period)
 
 
-def _kept_their_roles(observations: Sequence[NodeObservation], since_ns: int, until_ns: int) -> bool:
-    """Return whether every node responded with one and the same role throughout a period."""
+def _asynchronous_standbys(history: History, since_ns: int, until_ns: int) -> set[str]:
+    """Return the standbys for which, by the primary's reports, no commit waited at any time in a period."""
+    reports = [
+        seen
+        for seen in history.observations
+        if seen.source == "replication" and since_ns <= seen.at_ns < until_ns
+    ]
+    return {seen.node for seen in reports} - {seen.node for seen in reports if seen.durability != "async"}
+
+
+def _kept_their_roles(
+    observations: Sequence[NodeObservation], since_ns: int, until_ns: int, may_stop: Collection[str]
+) -> bool:
+    """Return whether every node had one role throughout a period, and responded unless it is in `may_stop`."""
     roles: dict[str, str] = {}
     for seen in observations:
-        is_within = since_ns <= seen.at_ns <= until_ns
-        if is_within and (not seen.role or roles.setdefault(seen.node, seen.role) != seen.role):
+        if not since_ns <= seen.at_ns <= until_ns or (not seen.role and seen.node in may_stop):
+            continue
+        if not seen.role or roles.setdefault(seen.node, seen.role) != seen.role:
             return False
     return True
-
-
-def _described(fault: FaultRecord) -> str:
-    name = fault.fault
-    if name == _COMMAND:
-        name = str(fault.params.get("title") or "the command")
-    return f"{name} on {', '.join(fault.targets)}"
 
 
 def _while_undisturbed(
