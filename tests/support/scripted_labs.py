@@ -35,6 +35,7 @@ class Happening:
         stalled: Whether Outlast's own load stalled briefly.
         failing_command: The index of the timeline's command that fails, or None.
         has_fault: False if the run ended before its first fault.
+        lost_features: The details of each piece of evidence with which ``still_works`` fails.
     """
 
     lost: int = 0
@@ -52,6 +53,7 @@ class Happening:
     stalled: bool = False
     failing_command: int | None = None
     has_fault: bool = True
+    lost_features: Sequence[dict[str, Any]] = ()
 
 
 def loses_without_sync(drill: DrillSpec, spec: ClusterSpec) -> Happening:
@@ -123,6 +125,9 @@ def report_of(drill: DrillSpec, run: Happening) -> RunEnd:
         checks[0] = CheckResult("fault_effects", Verdict.INVALID, NO_FAULT, obstacle="steps-left-out")
     if run.stalled:
         checks.append(CheckResult("as_planned", Verdict.INVALID, "the load stalled", obstacle="overload"))
+    if run.lost_features:
+        lost = tuple(Evidence("lost", (), {"already_broken": False, **own}) for own in run.lost_features)
+        checks.append(_check("still_works", False, False, True, evidence=lost))
     if run.duties is not None:
         found = duties_finding(run.duties, run.obstacle)
         checks.append(CheckResult(found.name, found.verdict, found.summary, evidence=found.evidence))

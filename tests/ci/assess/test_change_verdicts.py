@@ -57,6 +57,7 @@ async def test_a_sound_change_gets_a_measured_runbook(rehearse):
     steps = (*assessment.rollout.steps, *assessment.rollout.way_back)
     assert {(step.state, step.downtime_s) for step in steps if step.command} == {("worked", 0.5)}
     assert headline(assessment).startswith(f"All {len(assessment.rollout.steps)} steps of the change worked")
+    assert "With a power failure between two steps, it was 1.0 s." in headline(assessment)
     runbook = Path(assessment.rollout.runbook_file).read_text()
     assert all(step.command in runbook for step in steps)
 
@@ -83,6 +84,32 @@ async def test_a_power_off_counts_only_if_the_earlier_files_do_better(rehearse, 
     assessment, runs = await rehearse({POWER_OFF: changed, CONTROL: control}, RESTART)
     assert assessment.selected_verdict == verdict
     assert CONTROL in runs
+
+
+NO_SYNC = (PATRONI, "synchronous_mode: true", "synchronous_mode: false")
+SYNC_LAPSED = {"feature": "synchronous"}
+SYNC_LOST = {**SYNC_LAPSED, "final_level": 0}
+
+
+@pytest.mark.parametrize(
+    ("edit", "lost", "verdict"),
+    [
+        (NO_SYNC, [SYNC_LOST], "pass"),
+        (NO_SYNC, [SYNC_LOST, {"feature": "archiving", "final_level": 0}], "fail"),
+        ((PATRONI, "synchronous_mode_strict: true", "synchronous_mode_strict: false"), [SYNC_LOST], "fail"),
+    ],
+)
+async def test_a_change_may_end_synchronous_replication_only_on_purpose(rehearse, edit, lost, verdict):
+    assessment, _runs = await rehearse({"rollout": Happening(lost_features=lost)}, edit, manager="patroni")
+    assert assessment.selected_verdict == verdict
+    assert assessment.rollout.has_runbook == (verdict == "pass")
+
+
+@pytest.mark.parametrize(("lost", "has_way_back"), [(SYNC_LAPSED, True), (SYNC_LOST, False)])
+async def test_the_way_back_must_restore_synchronous_replication(rehearse, lost, has_way_back):
+    assessment, _runs = await rehearse({BACK: Happening(lost_features=[lost])}, NO_SYNC, manager="patroni")
+    assert assessment.selected_verdict == "pass"
+    assert bool(assessment.rollout.way_back) == has_way_back
 
 
 async def test_a_window_that_no_order_avoids_is_named(rehearse):

@@ -65,3 +65,14 @@ def test_a_new_archive_command_that_fails_stops_the_rollout(tmp_path):
     assessment = outlast.assess(str(new), from_=str(old), rto="60s", only="rollout")
     assert assessment.selected_verdict == "fail"
     assert "archive_command fails" in assessment.rollout.failure
+
+
+@needs("haproxy", "keepalived", "pgbouncer")
+def test_synchronous_replication_can_be_turned_off_on_purpose_and_on_again(tmp_path):
+    new = sound_cluster("patroni", tmp_path)
+    old = shutil.copytree(new, tmp_path / "today")
+    change(new, (PATRONI, "synchronous_mode: true", "synchronous_mode: false"))
+    assessment = outlast.assess(str(new), from_=str(old), rto="60s", only="rollout")
+    assert assessment.selected_verdict == "pass", assessment.reasons
+    assert assessment.findings[0].excuse.startswith("The new files turn synchronous replication off")
+    assert {step.state for step in assessment.rollout.way_back} == {"worked"}, assessment.rollout.no_way_back

@@ -21,6 +21,14 @@ _KINDS_OF_ANY_RUN: Final = frozenset(FindingKind) - {FindingKind.STEP_FAILED, Fi
 
 
 @dataclass(frozen=True, slots=True)
+class SyncLoss:
+    """How many standbys still confirmed each commit, and whether the run ended with as many as it began with."""
+
+    standbys: int
+    was_restored: bool
+
+
+@dataclass(frozen=True, slots=True)
 class Occurrence:
     """One occurrence of a finding, in one run.
 
@@ -39,6 +47,7 @@ class Occurrence:
         log_lines: The log lines that were new since the fault, the best first.
         script_lines: The lines of the user's scripts that may explain the finding, the best first.
         called_scripts: The paths of the user's scripts that ran after the fault, other than health checks.
+        sync_loss: Set if the finding is about synchronous replication, and about no other feature.
     """
 
     summary: str
@@ -55,6 +64,7 @@ class Occurrence:
     log_lines: tuple[QuotedLogLine, ...] = ()
     script_lines: tuple[ScriptLine, ...] = ()
     called_scripts: tuple[str, ...] = ()
+    sync_loss: SyncLoss | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-_COMMON_WORDS: Final = frozenset({"a", "an", "the", "it", "its", "no", "not", "with"})
+_COMMON_WORDS: Final = frozenset({"a", "an", "the", "it", "its", "no", "not", "with", "synchronous"})
 
 
 def plural(count: float, noun: str, nouns: str = "") -> str:

@@ -95,7 +95,11 @@ def test_printing_a_plan_does_not_import_the_other_reports():
 @pytest.mark.parametrize(
     ("assessment", "expected", "in_junit"),
     [
-        (rehearsed_assessment(), "All 3 steps of the change worked, and the longest downtime was 2.5 s.", []),
+        (
+            rehearsed_assessment(),
+            "All 3 steps of the change worked, and the longest downtime in a step was 2.5 s.",
+            [],
+        ),
         (failed_step_assessment(), f"The change failed at step 2 of 3: {ERROR}.", ["failure"]),
         (
             rehearsed_assessment(BLOCKED, verdict="fail", selected_verdict="fail", tested=()),

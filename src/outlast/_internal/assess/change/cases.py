@@ -10,7 +10,11 @@ from outlast._internal.assess.experiment import Experiment
 from outlast._internal.assess.outcome import DATA_KINDS, RunOutcome
 from outlast._internal.assess.plan import RunnablePlan
 from outlast._internal.assess.trials import Settings, Trial, TrialIndex
+from outlast._internal.base.config import ClusterSpec
 from outlast._internal.base.errors import UnavailableError
+from outlast._internal.base.wording import plural
+from outlast._internal.places.as_written.section import facts_of
+from outlast._internal.postgres.servers.commits import durability
 from outlast._internal.results.history.assessment import DOWNTIME_KINDS, FindingKind
 
 _UNDECIDED: Final = "No run has shown whether the earlier files do the same."
@@ -24,6 +28,23 @@ class ChangeCase(FailureCase):
     ) -> None:
         context = CaseContext(trials, settings=settings or {})
         super().__init__(experiment, plan.request.objectives, _refuse_fix, None, plan.selection, context)
+        self._assessed = plan.spec
+
+    def excuse_for(self, kind: FindingKind, runs: Sequence[RunOutcome]) -> str:
+        if not self.is_intended(kind, runs):
+            return ""
+        if standbys := _sync_standbys(self._assessed):
+            return f"The new files ask for only {plural(standbys, 'synchronous standby')}."
+        return "The new files turn synchronous replication off, so a failover can then lose committed writes."
+
+    def is_intended(self, kind: FindingKind, runs: Sequence[RunOutcome]) -> bool:
+        """Return whether a finding only shows that the new files ask for fewer synchronous standbys, or for none."""
+        if kind is not FindingKind.FEATURE_LOST:
+            return False
+        wanted = _sync_standbys(self._assessed)
+        losses = [run.found[kind].sync_loss for run in runs]
+        is_lowered = wanted < _sync_standbys(self.experiment.spec)
+        return is_lowered and all(loss and loss.standbys >= wanted for loss in losses)
 
 
 class PowerOffCase(ChangeCase):
@@ -40,6 +61,8 @@ class PowerOffCase(ChangeCase):
     def excuse_for(self, kind: FindingKind, runs: Sequence[RunOutcome]) -> str:
         if kind is FindingKind.STEP_FAILED:
             return ""
+        if intention := super().excuse_for(kind, runs):
+            return intention
         if kind is FindingKind.NO_REJOIN and self.window:
             return f"No order of the steps avoids this: at that moment, {self.window}."
         # Whether asynchronous replication loses a write is a matter of luck, so one control run cannot show it.
@@ -77,14 +100,28 @@ class WayBackCase(ChangeCase):
     commands_there = 0
 
     def excuse_for(self, kind: FindingKind, runs: Sequence[RunOutcome]) -> str:
+        if intention := super().excuse_for(kind, runs):
+            return intention
         if kind in DATA_KINDS or not all(map(self._got_there, runs)):
             return ""
         return "This concerns only the way back."
+
+    def is_intended(self, kind: FindingKind, runs: Sequence[RunOutcome]) -> bool:
+        """Return False unless the way back has also restored synchronous replication."""
+        losses = (run.found[kind].sync_loss for run in runs)
+        return super().is_intended(kind, runs) and all(loss and loss.was_restored for loss in losses)
 
     def _got_there(self, run: RunOutcome) -> bool:
         there = run.commands[: self.commands_there]
         is_late = any((command.downtime_s or 0.0) > self.experiment.outage_limit_s for command in there)
         return len(run.commands) > len(there) and not is_late
+
+
+def _sync_standbys(spec: ClusterSpec) -> int:
+    """Return how many standbys must confirm each commit, according to the user's files."""
+    settings = facts_of(spec)["settings"]
+    waits = durability(settings.get("postgresql.synchronous_commit", ""), "*") == "sync"
+    return int(settings["sync_standbys"]) if waits and settings["sync"] != "off" else 0
 
 
 def _refuse_fix(_experiment: Experiment, _settings: Settings) -> NoReturn:

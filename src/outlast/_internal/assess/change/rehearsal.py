@@ -91,7 +91,7 @@ class ChangeRehearsal:
         if not isinstance(case, WayBackCase) or not (run := _telling_run(case)):
             return rollout
         for finding in case.findings():
-            if is_harmful(finding):
+            if is_harmful(finding) and not case.is_intended(finding.kind, case.first.showing(finding.kind)):
                 reason = f"The way back failed in its rehearsal. {describe_failure(finding)}"
                 return replace(rollout, way_back=(), no_way_back=reason)
         return replace(

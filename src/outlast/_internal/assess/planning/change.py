@@ -23,7 +23,7 @@ from outlast._internal.places.as_written.section import SYSTEM, facts_of
 from outlast._internal.results.history.rollout import Rollout
 from outlast._internal.translate.evidence import ImportOptions
 
-_NEVER_DIFFER: Final = "The steps change no host before another, so no power-off is tested in between."
+_NEVER_DIFFER: Final = "The hosts never run with different settings, so no power-off is tested between steps."
 
 
 async def plan_change(

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from outlast._internal.assess.experiment import Experiment
-from outlast._internal.assess.outcome import Occurrence
+from outlast._internal.assess.outcome import Occurrence, SyncLoss
 from outlast._internal.assess.reading.shown_run import OutageDetails, ShownRun, read_cause, read_details
 from outlast._internal.assess.timeline import list_events
 from outlast._internal.results.checkers.durability.lost_cause import CAUSES
 from outlast._internal.results.checkers.terms import split_brain_clause
 from outlast._internal.results.history.assessment import FindingKind
+from outlast._internal.results.history.features import ALREADY_BROKEN, FINAL_LEVEL, STILL_WORKS, FeatureKind
 from outlast._internal.results.report.findings import CheckResult
 
 
@@ -35,7 +36,16 @@ def describe_finding(
         stuck_host=cause.host,
         stuck_program=cause.program,
         stuck_problem=cause.problem,
+        sync_loss=_read_sync_loss(check) if check.name == STILL_WORKS else None,
     )
+
+
+def _read_sync_loss(check: CheckResult) -> SyncLoss | None:
+    lost = [piece.details for piece in check.evidence if not piece.details[ALREADY_BROKEN]]
+    if [details["feature"] for details in lost] != [FeatureKind.SYNCHRONOUS]:
+        return None
+    level = lost[0].get(FINAL_LEVEL)
+    return SyncLoss(level, was_restored=False) if isinstance(level, int) else SyncLoss(0, was_restored=True)
 
 
 def list_loss_causes(check: CheckResult) -> list[str]:

@@ -62,7 +62,15 @@ def _describe_steps(rollout: Rollout, assessment: Assessment) -> str:
     figures_s = [step.downtime_s for step in rollout.steps]
     figures_s += [failure.outage_s for failure in assessment.tested if failure.name == ROLLOUT]
     longest_s = max((figure_s for figure_s in figures_s if figure_s is not None), default=None)
-    downtime = "" if longest_s is None else f", and the longest downtime was {seconds(longest_s)}"
+    downtime = "" if longest_s is None else f", and the longest downtime in a step was {seconds(longest_s)}"
+    for failure in assessment.tested:
+        if (
+            downtime
+            and failure.name == ROLLOUT_POWER_OFF
+            and failure.outage_s is not None
+            and failure.outage_ended
+        ):
+            downtime += f". With a power failure between two steps, it was {seconds(failure.outage_s)}"
     if all(step.state == "worked" or not step.command for step in rollout.steps) and worked < total:
         return f"All {count(worked, 'step')} with a command worked{downtime}."
     if worked < total:

@@ -204,7 +204,7 @@ def _survival(assessment: Assessment) -> Iterator[str]:
     if excepted:
         text = f"passed {len(survived)} of {total}"
     else:
-        text = f"passed all {total}" if tested[1:] else f"passed {total}"
+        text = {1: f"passed {total}", 2: "passed both tests"}.get(len(tested), f"passed all {total}")
     qualifiers = [count_exceptions(assessment)]
     allowed = [
         finding

@@ -128,6 +128,7 @@ class PatroniRollout:
             and any(path[0] == "watchdog" for path in self._own[node.name])
         ]
         self._is_synchronous = new_dynamic.is_synchronous
+        self._may_turn_asynchronous = new_dynamic.is_synchronous and not new_dynamic.is_strict
         self._earlier = list(old.values())
         self._document = json.dumps(new_dynamic.document, default=str)
 
@@ -385,6 +386,8 @@ class PatroniRollout:
         steps = []
         for number, servers_in_turn in enumerate(rounds, 1):
             title, role = _ROUNDS[servers_in_turn]
+            if servers_in_turn == "primary" and self._may_turn_asynchronous:
+                title += " After that, commits wait for no standby until Patroni has chosen one again."
             is_final = servers_in_turn not in rounds[number:]
             commands = {
                 node.name: self._restart_server(node, role, is_final=is_final) for node in self._nodes
