@@ -99,7 +99,7 @@ def _list_rollout(assessment: Assessment) -> Iterator[SummaryItem]:
             yield SummaryItem("Window", text, USEFUL, rows_max=3, style="yellow")
         yield SummaryItem("Back", sentence(rollout.no_way_back), USEFUL, style="yellow")
     for text in describe_excused(assessment):
-        yield SummaryItem("Caution", text, USEFUL, rows_max=3, style="yellow")
+        yield SummaryItem("Caution", text, USEFUL, rows_max=6, style="yellow")
     for note in rollout.notes:
         yield SummaryItem("Note", sentence(note), OPTIONAL)
     yield SummaryItem("Runbook", rollout.runbook_file, USEFUL if worst else ESSENTIAL, kind="path")
