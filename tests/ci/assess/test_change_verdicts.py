@@ -87,15 +87,18 @@ async def test_a_power_off_counts_only_if_the_earlier_files_do_better(rehearse, 
 
 
 NO_SYNC = (PATRONI, "synchronous_mode: true", "synchronous_mode: false")
-SYNC_LAPSED = {"feature": "synchronous"}
-SYNC_LOST = {**SYNC_LAPSED, "final_level": 0}
+UNFLUSHED = (PATRONI, "\n  parameters:\n", "\n  parameters:\n    synchronous_commit: remote_write\n")
+SYNC_LAPSED = {"feature": "synchronous", "level": 0, "restored": True}
+SYNC_LOST = {**SYNC_LAPSED, "restored": False}
 
 
 @pytest.mark.parametrize(
     ("edit", "lost", "verdict"),
     [
         (NO_SYNC, [SYNC_LOST], "pass"),
-        (NO_SYNC, [SYNC_LOST, {"feature": "archiving", "final_level": 0}], "fail"),
+        (UNFLUSHED, [SYNC_LAPSED], "pass"),
+        (UNFLUSHED, [SYNC_LOST], "fail"),
+        (NO_SYNC, [SYNC_LOST, {**SYNC_LOST, "feature": "archiving"}], "fail"),
         ((PATRONI, "synchronous_mode_strict: true", "synchronous_mode_strict: false"), [SYNC_LOST], "fail"),
     ],
 )

@@ -17,18 +17,17 @@ until [ -z "$({NAMES})" ]; do sleep 0.2; done
 sleep 2
 {CTL} edit-config --force --set synchronous_mode=true
 """
-ASYNCHRONOUS = (
-    """$(psql -Atc "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'async'")"""
-)
-RESTART = f"{CTL} restart --force $({CTL} list --format tsv | awk 'NR == 2 {{print $1}}') {ASYNCHRONOUS}"
+CLUSTER = f"$({CTL} list --format tsv | awk 'NR == 2 {{print $1}}')"
+SYNCHRONOUS = "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'"
+RESTART = f'set -e; {CTL} restart --force {CLUSTER} $(psql -Atc "{SYNCHRONOUS}")'
 
 
-def lowered(alter, reload_after_reset=True):
-    """Return a command that lowers synchronous_commit for three seconds."""
+def lowered(alter, setting="synchronous_commit", value="local", reload_after_reset=True):
+    """Return a command that lowers a setting for three seconds."""
     reload = '-c "SELECT pg_reload_conf()"'
     return f"""
-    psql -c "ALTER {alter} SET synchronous_commit = local" {reload}; sleep 3
-    psql -c "ALTER {alter} RESET synchronous_commit" {reload * reload_after_reset}
+    psql -c "ALTER {alter} SET {setting} = {value}" {reload}; sleep 3
+    psql -c "ALTER {alter} RESET {setting}" {reload * reload_after_reset}
     """
 
 
@@ -44,22 +43,21 @@ def site(tmp_path):
 @pytest.mark.parametrize(
     ("command", "verdict", "summary"),
     [
-        (
-            FOR_A_WHILE,
-            "fail",
-            "synchronous_standby_names was empty, although no synchronous standby had failed",
+        pytest.param(FOR_A_WHILE, "fail", "synchronous_mode was off", id="off-and-on"),
+        pytest.param(RESTART + FOR_A_WHILE, "fail", "synchronous_mode was off", id="after-a-restart"),
+        pytest.param(lowered("SYSTEM"), "fail", "synchronous_commit was local", id="system"),
+        pytest.param(lowered("SYSTEM", reload_after_reset=False), "fail", "was local", id="reset-not-loaded"),
+        pytest.param(lowered("ROLE ALL", value="remote_write"), "fail", "was remote_write", id="roles"),
+        pytest.param(lowered("SYSTEM", "fsync", "off"), "fail", "fsync was off on db", id="fsync"),
+        pytest.param(RESTART, "pass", "still working: synchronous replication", id="restart"),
+        pytest.param(
+            f"{CTL} pause --wait; {CTL} resume --wait", "pass", "still working", id="pause-and-resume"
         ),
-        (f"set -e; {RESTART}{FOR_A_WHILE}", "fail", "synchronous_standby_names was empty"),
-        (lowered("SYSTEM"), "fail", "synchronous_commit was local"),
-        (lowered("SYSTEM", reload_after_reset=False), "fail", "synchronous_commit was local"),
-        (lowered("ROLE ALL"), "fail", "synchronous_commit was local"),
-        (f"{CTL} pause --wait; {CTL} resume --wait", "pass", "still working: synchronous replication"),
     ],
-    ids=["off-and-on", "after-a-restart", "system", "reset-not-loaded", "roles", "pause-and-resume"],
 )
 def test_commits_must_wait_for_a_standby_throughout(site, tmp_path, command, verdict, summary):
     step = {"at": 1, "action": "command", "on": "primary", "params": {"user": "postgres", "run": command}}
-    drill = {"workload": {"append": {"clients": 2, "rate": 5}}, "timeline": [step], "duration": 20}
+    drill = {"workload": {"append": {"clients": 2, "rate": 5}}, "timeline": [step], "duration": 30}
     (tmp_path / "runbook.json").write_text(json.dumps(drill))
 
     done = outlast("drill", str(tmp_path / "runbook.json"), "--system", str(site), "--json", timeout_s=400)

@@ -47,16 +47,17 @@ def killed(target="n1", at=3):
     return fault(at, "process_kill", target)
 
 
-def checked_with_a_gap(faults, standby_down=(), in_gap="async", standby_was="sync"):
-    """Judge a run whose commits wait for no standby from 5 s to 7 s. The standby is down at the given times."""
+def checked_with_a_gap(faults, standby_down=(), standby_was="sync", gap=range(5, 8), **in_gap):
+    """Judge a run whose commits wait for two standbys, except in a gap. A standby is down at the given times."""
     observations = []
-    for at in range(10):
-        durability = in_gap if 5 <= at <= 7 else "sync"
-        observations += [replace(seen(at, "n1", "primary", 1), durability=durability)]
+    for at in range(gap.stop + 2):
+        primary = replace(seen(at, "n1", "primary", 1), durability="sync", sync_standbys=2, asked_standbys=2)
+        observations += [replace(primary, **in_gap or {"durability": "async"}) if at in gap else primary]
         observations += [seen(at, "n2", "" if at in standby_down else "standby", 1)]
         observations += [replace(seen(at, "n2", "", 0), source="replication", durability=standby_was)]
     history = Story(steady(0, 10), faults=faults, observations=observations).history()
-    return StillWorks().check(replace(history, features=FeatureRecord((SYNC,), (SYNC,))), 0)
+    working = (replace(SYNC, level=2),)
+    return StillWorks().check(replace(history, features=FeatureRecord(working, working)), 0)
 
 
 @pytest.mark.parametrize("name", ["process_kill", "oom_kill", "crash_loop"])
@@ -86,11 +87,38 @@ def test_a_command_must_not_turn_synchronous_replication_off_for_a_while(faults,
     assert f"sync did not work for {expected}" in finding.summary
 
 
-@pytest.mark.parametrize("value", ["local", "off"])
-def test_a_command_must_not_lower_synchronous_commit_for_a_while(value):
-    finding = checked_with_a_gap([command(3)], in_gap=value)
+@pytest.mark.parametrize(
+    ("setting", "clause", "level"),
+    [
+        ({"commit": "local"}, "synchronous_commit was local", 0),
+        ({"commit": "off"}, "synchronous_commit was off", 0),
+        ({"commit": "remote_write"}, "synchronous_commit was remote_write", 0),
+        ({"synced": False}, "fsync was off on n1", 0),
+        ({"asked_standbys": 0}, "synchronous_mode was off", 0),
+        ({"asked_standbys": 1}, "synchronous_node_count was 1", 1),
+    ],
+)
+def test_no_restart_excuses_a_weaker_setting(setting, clause, level):
+    finding = checked_with_a_gap([command(3)], standby_down=(6,), **setting)
     assert finding.verdict == "fail"
-    assert f"the command on n1 had begun: synchronous_commit was {value}" in finding.summary
+    assert finding.summary.endswith(f"for 2.0 s once the command on n1 had begun: {clause}")
+    assert finding.evidence[0].details["level"] == level
+
+
+@pytest.mark.parametrize("setting", [{"commit": "remote_apply"}, {"commit": "on"}, {"asked_standbys": 3}])
+def test_a_setting_that_is_as_safe_passes(setting):
+    assert checked_with_a_gap([command(3)], **setting).verdict == "pass"
+
+
+@pytest.mark.parametrize(("standby_down", "verdict"), [((), "fail"), ((6,), "pass")])
+def test_only_a_restart_excuses_fewer_standbys(standby_down, verdict):
+    finding = checked_with_a_gap([command(3)], standby_down, sync_standbys=1)
+    assert finding.verdict == verdict
+    assert "commits waited for only 1 standby" in finding.summary
+
+
+def test_a_restart_long_after_the_start_of_a_gap_does_not_excuse_it():
+    assert checked_with_a_gap([command(3)], standby_down=(40,), gap=range(5, 45)).verdict == "fail"
 
 
 @pytest.mark.parametrize(
@@ -121,7 +149,7 @@ def test_the_restart_of_an_asynchronous_standby_explains_no_gap():
 def test_a_gap_that_a_restart_explains_is_still_reported(standby_was):
     finding = checked_with_a_gap([command(1)], standby_down=(2,), standby_was=standby_was)
     assert finding.verdict == "pass"
-    assert "commits waited for no standby for 2.0 s, which is not counted" in finding.summary
+    assert "synchronous_standby_names was empty for 2.0 s, which is not counted" in finding.summary
 
 
 def test_a_lost_feature_is_named_with_advice():

@@ -9,7 +9,13 @@ from outlast._internal.assess.timeline import list_events
 from outlast._internal.results.checkers.durability.lost_cause import CAUSES
 from outlast._internal.results.checkers.terms import split_brain_clause
 from outlast._internal.results.history.assessment import FindingKind
-from outlast._internal.results.history.features import ALREADY_BROKEN, FINAL_LEVEL, STILL_WORKS, FeatureKind
+from outlast._internal.results.history.features import (
+    ALREADY_BROKEN,
+    LEVEL,
+    RESTORED,
+    STILL_WORKS,
+    FeatureKind,
+)
 from outlast._internal.results.report.findings import CheckResult
 
 
@@ -44,8 +50,8 @@ def _read_sync_loss(check: CheckResult) -> SyncLoss | None:
     lost = [piece.details for piece in check.evidence if not piece.details[ALREADY_BROKEN]]
     if [details["feature"] for details in lost] != [FeatureKind.SYNCHRONOUS]:
         return None
-    level = lost[0].get(FINAL_LEVEL)
-    return SyncLoss(level, was_restored=False) if isinstance(level, int) else SyncLoss(0, was_restored=True)
+    level = lost[0].get(LEVEL)
+    return SyncLoss(level, bool(lost[0][RESTORED])) if isinstance(level, int) else None
 
 
 def list_loss_causes(check: CheckResult) -> list[str]:

@@ -82,7 +82,7 @@ def _describe_steps(rollout: Rollout, assessment: Assessment) -> str:
 def describe_excused(assessment: Assessment) -> list[str]:
     """Return what went wrong in the rehearsal but does not count against the change, and why."""
     return [
-        " ".join(map(sentence, (finding.failure, finding.summary, finding.excuse)))
+        " ".join(map(sentence, (f"Test: {finding.failure}", finding.summary, finding.excuse)))
         for finding in assessment.findings
         if finding.excuse
     ]

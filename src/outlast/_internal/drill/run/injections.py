@@ -50,6 +50,7 @@ OPERATION_GRACE_S: Final = 30.0
 
 NOT_LOOKED_FOR: Final = "the run ended before the fault's effect was probed"
 INJECTING: Final = "the run ended before the fault was fully injected"
+STILL_RUNNING: Final = "the command was still running when the run ended; raise the drill's duration"
 
 _POWERS_ON: Final = frozenset(
     {Mechanism.SIGNAL, Mechanism.AGENT, Mechanism.POWER, Mechanism.CABLE, Mechanism.DISK, Mechanism.CGROUP}
@@ -303,7 +304,8 @@ class Injections:
         record = replace(
             planned, targets=injection.targets, started_ns=now, at_ns=now, details=injection.details
         )
-        self.records.append(replace(record, effective=None, evidence=INJECTING))
+        evidence = STILL_RUNNING if record.fault == "command" else INJECTING
+        self.records.append(replace(record, effective=None, evidence=evidence))
         return OpenInjection(kind, entry, len(self.records) - 1)
 
     @contextlib.contextmanager

@@ -11,6 +11,7 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping
 from functools import partial
+from operator import attrgetter
 from typing import Final, Protocol, runtime_checkable
 
 from outlast._internal.base.clock import now_ns, seconds_between
@@ -44,6 +45,9 @@ MEMBERS_EVERY_S: Final = 0.5
 OBSERVATIONS_MAX: Final = 1_000_000
 _EARLY_SHARE: Final = 0.95
 """The share of ``keep_s`` after which a sample is stored. Probes start on ticks, but their durations vary."""
+_STATE: Final = attrgetter(
+    "role", "timeline", "state", "durability", "synced", "commit", "sync_standbys", "asked_standbys"
+)
 _STORE_TIMEOUT_S: Final = 20.0
 _NO_ANSWER: Final = (OSError, ClusterError, HostError)
 """What a probe of the consensus store raises if a fault hits the store, or the host on which the probe runs."""
@@ -120,12 +124,7 @@ class Observer:
         report_progress()
         key = (seen.source, seen.node)
         last = self._last.get(key)
-        changed = last is None or (last.role, last.timeline, last.state, last.durability) != (
-            seen.role,
-            seen.timeline,
-            seen.state,
-            seen.durability,
-        )
+        changed = last is None or _STATE(last) != _STATE(seen)
         if changed:
             self._changed_ns = seen.at_ns
         if changed or (last is not None and seen.at_ns - last.at_ns >= self._keep_ns * _EARLY_SHARE):

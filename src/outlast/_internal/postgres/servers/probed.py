@@ -16,12 +16,14 @@ from outlast._internal.base.errors import HostError
 from outlast._internal.base.polling import poll_interval_s
 from outlast._internal.base.timeout_scaling import scaled, scaled_deadline_ns
 from outlast._internal.base.units import NS_PER_S, parse_lsn
+from outlast._internal.deployment.formats.standby_names import standby_names
 from outlast._internal.lab.interfaces.base import Cluster, ClusterView, NodeView, Role
 from outlast._internal.lab.interfaces.kept_probes import probe
 from outlast._internal.lab.interfaces.patience import probing
 from outlast._internal.lab.interfaces.probes import ObservationSink
 from outlast._internal.lab.interfaces.safety import ConfinesLoad
 from outlast._internal.postgres.servers import views
+from outlast._internal.postgres.servers.commit_watch import CommitSettings, CommitWatch
 from outlast._internal.postgres.servers.commits import FLUSHED_WRITE, WRITE, commits_async
 from outlast._internal.postgres.servers.commits import durability as durability
 from outlast._internal.postgres.servers.markers import TableMarkers
@@ -41,7 +43,6 @@ from outlast._internal.results.history.history import NO_POSITION, NodeObservati
 
 RECONNECT_S: Final = 0.2
 LAGS_EVERY_NS: Final = NS_PER_S // 2
-_COMMIT_EVERY_NS: Final = NS_PER_S // 2
 _CASCADES_EVERY_NS: Final = 3 * NS_PER_S
 """How often a standby that has no standbys of its own is asked whether it has gained one."""
 SAMPLE_TIMEOUT_S: Final = 1.0
@@ -79,8 +80,6 @@ class ProbedServers(ABC):
     toured_workload = "append"
     synchronous_commit = ""
     """The clients' value of synchronous_commit if it is known to differ from the servers' files, or else ""."""
-    _follows_commit = False
-    """Whether a step of a run can change synchronous_commit, so that the observer must read it again and again."""
     _prepares_probes = False
     """Whether probes use prepared statements.
 
@@ -150,6 +149,9 @@ class ProbedServers(ABC):
         """Return the clients' value of synchronous_commit, or "" if they use the value in the servers' files."""
         return self.synchronous_commit
 
+    async def _watch_commits(self, connection: Connection) -> CommitWatch:
+        return CommitWatch(connection, await self._client_commit(connection))
+
     async def observe(self, node: str, sink: ObservationSink) -> None:
         """Sample a server over one connection until cancelled, and reconnect when that fails."""
         while True:
@@ -162,8 +164,7 @@ class ProbedServers(ABC):
             if self._prepares_probes:
                 connection.prepare_threshold = 1
             try:
-                commit = _CommitSetting(connection, self._client_commit, may_change=self._follows_commit)
-                await _sample(node, connection, sink, commit)
+                await _sample(node, connection, sink, await self._watch_commits(connection))
             except psycopg.Error, OSError, TimeoutError:
                 sink.note(NodeObservation(now_ns(), node, "node", "", 0, 0, "unreachable"))
             finally:
@@ -218,54 +219,18 @@ class ProbedServers(ABC):
         return cast("float", seconds)
 
 
-class _CommitSetting:
-    """The synchronous_commit with which the clients of one server commit."""
-
-    def __init__(
-        self, connection: Connection, of_clients: Callable[[Connection], Awaitable[str]], *, may_change: bool
-    ) -> None:
-        self._connection, self._of_clients, self._may_change = connection, of_clients, may_change
-        self._value = ""
-        self._read_ns: int | None = None
-        self._in_files = ""
-        self._loaded_at: str | None = None
-
-    async def current(self) -> str:
-        """Return the value, or "" for PostgreSQL's default."""
-        if self._read_ns is None or (self._may_change and now_ns() - self._read_ns >= _COMMIT_EVERY_NS):
-            self._read_ns = now_ns()
-            self._value = await self._of_clients(self._connection) or await self._of_server()
-        return self._value
-
-    async def _of_server(self) -> str:
-        """Return the value in the files. An edit counts only once the server has loaded it."""
-        loaded_at = await _text(self._connection, views.CONF_LOADED_AT) if self._may_change else ""
-        if loaded_at != self._loaded_at:
-            self._loaded_at = loaded_at
-            with contextlib.suppress(psycopg.errors.InsufficientPrivilege):
-                self._in_files = await _text(self._connection, views.COMMIT_SETTING)
-        return self._in_files
-
-
-async def _sample(node: str, connection: Connection, sink: ObservationSink, commit: _CommitSetting) -> None:
-    synced = await _text(connection, views.FSYNC) != "off"
+async def _sample(node: str, connection: Connection, sink: ObservationSink, commits: CommitWatch) -> None:
     is_shown = await within(connection, sees_replication(connection), SAMPLE_TIMEOUT_S)
     lags_ns, has_standbys = 0, False
     while True:
         asked_ns = now_ns()
         seen = await within(connection, views.server_view(connection), SAMPLE_TIMEOUT_S)
         sink.note_latency(seconds_between(asked_ns, now_ns()))
-        role, waits = "standby", ""
-        if not seen.in_recovery:
-            role, waits = "primary", durability(await commit.current(), seen.standby_names)
+        settings = await commits.current()
         if not is_shown:
             seen = await within(connection, with_marked_timeline(connection, seen), SAMPLE_TIMEOUT_S)
         state = NO_POSITION if _refuses_position(connection) else "running"
-        sink.note(
-            NodeObservation(
-                now_ns(), node, "node", role, seen.timeline, seen.lsn, state, waits, synced=synced
-            )
-        )
+        sink.note(_observation(node, seen, state, settings))
         every_ns = _CASCADES_EVERY_NS if seen.in_recovery and not has_standbys else LAGS_EVERY_NS
         # Lag that this user cannot see must not be recorded as zero.
         if is_shown and asked_ns // every_ns > lags_ns // every_ns:
@@ -279,9 +244,22 @@ async def _sample(node: str, connection: Connection, sink: ObservationSink, comm
         await sink.pause(may_slow_down=seen.in_recovery)
 
 
-async def _text(connection: Connection, query: str) -> str:
-    rows = await fetch_within(connection, query, SAMPLE_TIMEOUT_S)
-    return str(rows[0][0]) if rows else ""
+def _observation(node: str, seen: views.ServerView, state: str, settings: CommitSettings) -> NodeObservation:
+    is_primary = not seen.in_recovery
+    return NodeObservation(
+        now_ns(),
+        node,
+        "node",
+        "primary" if is_primary else "standby",
+        seen.timeline,
+        seen.lsn,
+        state,
+        durability(settings.commit, seen.standby_names) if is_primary else "",
+        synced=settings.synced,
+        commit=settings.commit.lower(),
+        sync_standbys=standby_names(seen.standby_names).count if is_primary else None,
+        asked_standbys=settings.asked_standbys,
+    )
 
 
 def _should_follow(node: NodeView) -> bool:

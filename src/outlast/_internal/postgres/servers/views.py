@@ -77,7 +77,6 @@ COMMIT_SETTING: Final = (
 The session's value would be misleading, because Outlast's own sessions override it.
 """
 
-CONF_LOADED_AT: Final = "SELECT pg_conf_load_time()::text"
 STANDBY_NAMES: Final = "SELECT current_setting('synchronous_standby_names')"
 SYSTEM_ID: Final = "SELECT system_identifier::text FROM pg_control_system()"
 SLOT_NAMES: Final = "SELECT slot_name::text FROM pg_replication_slots"

@@ -143,6 +143,10 @@ class NodeObservation:
         lag_bytes: For the source ``replication``, how much WAL the standby has not yet replayed.
         synced: False for a server that runs with ``fsync=off``, whose commits are acknowledged while they are
             only in memory.
+        commit: The clients' ``synchronous_commit`` on a server, or "" if it is the default or unknown.
+        sync_standbys: The number of standbys that a primary's ``synchronous_standby_names`` demands, if it is known.
+        asked_standbys: The number of synchronous standbys that Patroni's dynamic configuration asks for, if it is
+            known.
     """
 
     at_ns: int
@@ -156,6 +160,9 @@ class NodeObservation:
     replay_lag_s: float | None = None
     lag_bytes: int | None = None
     synced: bool = True
+    commit: str = ""
+    sync_standbys: int | None = None
+    asked_standbys: int | None = None
 
 
 TOOL: Final = "tool"

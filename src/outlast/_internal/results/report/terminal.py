@@ -16,7 +16,7 @@ from outlast._internal.base.wording import plural
 from outlast._internal.results.checkers.base import Verdict
 from outlast._internal.results.checkers.lab_differences import DIFFERENCES_CHECK
 from outlast._internal.results.history.attempts import REPEATED_STEPS_CHECK
-from outlast._internal.results.history.features import ALREADY_BROKEN, STILL_WORKS
+from outlast._internal.results.history.features import ALREADY_BROKEN, NOT_COUNTED, STILL_WORKS
 from outlast._internal.results.report.lab_differences import add_differences
 from outlast._internal.results.report.lines import VERDICT_STYLES, Lines, Span
 from outlast._internal.results.report.run_details import (
@@ -204,6 +204,9 @@ def _results(out: Lines, run: RunReport, summary: RunSummary) -> None:
     if features := run.check(STILL_WORKS):
         broken = [piece.message for piece in features.evidence if piece.details[ALREADY_BROKEN]]
         _fields(out, "Already broken", broken)
+        _fields(
+            out, "Caution", [piece.message for piece in features.evidence if piece.details.get(NOT_COUNTED)]
+        )
     for check in summary.other_problems:
         if check.name == DIFFERENCES_CHECK:  # add_differences() reports this check in its own section
             continue

@@ -70,7 +70,8 @@ class StateReviewer:
         place = f"{first.file}:{first.line}" if first.line else first.file
         return (
             f"The new files have an error that the old ones lack. {place}: {first.summary} ({first.rule}). "
-            f"{first.consequence} Correct that, and assess the change again."
+            f"{first.consequence} Correct that, and assess the change again. If you intend it, add "
+            f"--ignore {first.rule}."
         )
 
     def on_the_way(self, stages: Sequence[ProgramStage]) -> WayFindings:

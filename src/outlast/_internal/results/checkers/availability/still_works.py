@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
+from outlast._internal.base.documents import JSON
 from outlast._internal.results.checkers.availability.sync_lapses import (
     describe_explained_gap,
     find_sync_lapse,
@@ -14,9 +15,12 @@ from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
 from outlast._internal.results.checkers.causes.cause import Cause
 from outlast._internal.results.history.features import (
     ALREADY_BROKEN,
-    FINAL_LEVEL,
+    LEVEL,
+    NOT_COUNTED,
+    RESTORED,
     STILL_WORKS,
     WITHOUT_STANDBY,
+    FeatureKind,
     FeatureRecord,
     FeatureState,
 )
@@ -50,12 +54,9 @@ class StillWorks:
             summary = f"the cluster's features could not be observed: {record.trouble}"
             return Finding(self.name, Verdict.UNKNOWN, summary, limit=True, evidence=already_broken)
         lost = [] if record.trouble else [_with_advice_of(lapse, state) for state in record.lost]
-        lapses = [state for state in record.lapses if all(state.name != other.name for other in lost)]
+        lapses = [state for state in record.lapses if not _is_covered(state, lost)]
         if lost or lapses:
-            evidence = (
-                *map(_loss_evidence, lost),
-                *map(_lapse_evidence, lapses),
-            )
+            evidence = (*map(_loss_evidence, lost), *map(_lapse_evidence, lapses))
             return Finding(
                 self.name,
                 Verdict.FAIL,
@@ -65,10 +66,25 @@ class StillWorks:
                 evidence=(*evidence, *already_broken),
                 cause=_cause(lost, lapses),
             )
-        clauses = [*_passing_clauses(record), describe_explained_gap(history, record)]
-        clauses += [piece.message for piece in already_broken]
-        summary = "; ".join(filter(None, clauses)) or "there was no feature to compare"
-        return Finding(self.name, Verdict.PASS, summary, value=True, limit=True, evidence=already_broken)
+        remarks = (*_explained_gap(history, record), *already_broken)
+        clauses = [*_passing_clauses(record), *(piece.message for piece in remarks)]
+        summary = "; ".join(clauses) or "there was no feature to compare"
+        return Finding(self.name, Verdict.PASS, summary, value=True, limit=True, evidence=remarks)
+
+
+def _is_covered(lapse: FeatureState, lost: Sequence[FeatureState]) -> bool:
+    """Return whether a feature's final state is at least as bad as its lapse, which then adds nothing."""
+    return any(state.name == lapse.name and state.level <= lapse.level for state in lost)
+
+
+def _explained_gap(history: History, record: FeatureRecord) -> list[Evidence]:
+    message = describe_explained_gap(history, record)
+    details: dict[str, JSON] = {
+        "feature": FeatureKind.SYNCHRONOUS.value,
+        ALREADY_BROKEN: False,
+        NOT_COUNTED: True,
+    }
+    return [Evidence(message, (), details)] if message else []
 
 
 def _with_advice_of(lapse: FeatureState | None, lost: FeatureState) -> FeatureState:
@@ -83,14 +99,15 @@ def _evidence(state: FeatureState, predicate: str, *, was_broken: bool = False) 
 
 def _loss_evidence(state: FeatureState) -> Evidence:
     evidence = _evidence(state, f"no longer works as before: {state.detail}")
-    return replace(evidence, details={**evidence.details, FINAL_LEVEL: state.level})
+    return replace(evidence, details={**evidence.details, LEVEL: state.level, RESTORED: False})
 
 
 def _lapse_evidence(state: FeatureState) -> Evidence:
     evidence = _evidence(state, f"did not work {state.detail}")
+    details = {**evidence.details, LEVEL: state.level, RESTORED: True}
     if state.level_max == 0:
-        return replace(evidence, details={**evidence.details, WITHOUT_STANDBY: True})
-    return evidence
+        details[WITHOUT_STANDBY] = True
+    return replace(evidence, details=details)
 
 
 def _passing_clauses(record: FeatureRecord) -> list[str]:

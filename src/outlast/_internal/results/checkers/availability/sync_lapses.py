@@ -1,4 +1,4 @@
-"""Finds the periods in which a killed process or a user's command turned synchronous replication off.
+"""Finds the periods in which a killed process or a user's command weakened synchronous replication.
 
 A restarted Patroni 3.0.2 empties ``synchronous_standby_names``, while its DCS goes on naming a synchronous standby.
 It sets the parameter again only if it happens to choose another standby, so the end of the run may show nothing.
@@ -9,54 +9,55 @@ from __future__ import annotations
 import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
-from itertools import groupby
 from operator import attrgetter
 from typing import Final
 
-from outlast._internal.base.clock import seconds_between
 from outlast._internal.base.units import NS_PER_S
+from outlast._internal.results.checkers.availability.weakened_commits import (
+    NO_NAMES,
+    Weakness,
+    WeakPeriod,
+    with_fewer_standbys,
+    with_weaker_settings,
+)
 from outlast._internal.results.history.features import FeatureKind, FeatureRecord, FeatureState
 from outlast._internal.results.history.history import FaultRecord, History, NodeObservation
 
 _KILLS: Final = ("process_kill", "oom_kill", "crash_loop")
 _COMMAND: Final = "command"
-_WHY_UNPROTECTED: Final = {
-    "async": "synchronous_standby_names was empty",
-    "local": "synchronous_commit was local",
-    "off": "synchronous_commit was off",
-}
 _COMMAND_ADVICE: Final = (
-    "Change the commands so that they leave synchronous replication on. While it is off, a failover can lose "
+    "Change the commands so that they do not weaken synchronous replication, because a failure in that time can lose "
     "committed writes."
 )
 _REACTION_NS: Final = 30 * NS_PER_S
-"""For how long after a server's restart a manager may still react to it, by ceasing to wait for a standby."""
+"""How long before or after a server's stop the primary may cease to wait for a standby because of that stop."""
 
 
 def find_sync_lapse(history: History, record: FeatureRecord) -> FeatureState | None:
-    """Return the first such lapse, or None. A lapse that the record already has is not found again."""
+    """Return the lapse with the fewest standbys, or None. A lapse that the record already has is not found again."""
     working = _working_before(record)
     if not working or any(state.kind is FeatureKind.SYNCHRONOUS for state in record.lapses):
         return None
     observations = _of_nodes(history)
-    for fault, gap in (
+    gaps = (
         *_gaps_after_kills(history, observations),
-        *_gaps_after_commands(history, observations),
-    ):
-        if len(gap) > 1:
-            return _lapse(working, fault, gap)
-    return None
+        *_gaps_after_commands(history, observations, working.level),
+    )
+    lapses = [_lapse(working, fault, gap) for fault, gap in gaps if gap.length_s]
+    return min(lapses, key=attrgetter("level"), default=None)
 
 
 def describe_explained_gap(history: History, record: FeatureRecord) -> str:
-    """Return a clause on the longest gap in a run of commands that has no lapse, or "" if there was none."""
-    if not _working_before(record) or all(fault.fault != _COMMAND for fault in history.faults):
+    """Return a clause on the worst gap in a run of commands that has no lapse, or "" if there was none."""
+    working = _working_before(record)
+    if not working or all(fault.fault != _COMMAND for fault in history.faults):
         return ""
-    longest_s = max(map(_length_s, _unprotected_periods(_of_nodes(history))), default=0.0)
-    if not longest_s:
+    gaps = [gap for gap in with_fewer_standbys(_of_nodes(history), working.level) if gap.length_s]
+    if not gaps:
         return ""
+    worst = min(gaps, key=lambda gap: (gap.weakness.standbys, -gap.length_s))
     return (
-        f"commits waited for no standby for {longest_s:.1f} s, which is not counted, because a server's stop or "
+        f"{worst.weakness.clause} for {worst.length_s:.1f} s, which is not counted, because a server's stop or "
         "another fault can explain it"
     )
 
@@ -70,63 +71,65 @@ def _of_nodes(history: History) -> list[NodeObservation]:
     return sorted((seen for seen in history.observations if seen.source == "node"), key=attrgetter("at_ns"))
 
 
-def _length_s(gap: Sequence[NodeObservation]) -> float:
-    return seconds_between(gap[0].at_ns, gap[-1].at_ns)
-
-
-def _lapse(working: FeatureState, fault: FaultRecord, gap: Sequence[NodeObservation]) -> FeatureState:
+def _lapse(working: FeatureState, fault: FaultRecord, gap: WeakPeriod) -> FeatureState:
     hosts = ", ".join(fault.targets)
     when, advice = f"after {fault.fault} on {hosts}", working.advice
     if fault.fault == _COMMAND:
         when = f"once {fault.params.get('title') or 'the command'} on {hosts} had begun"
         advice = _COMMAND_ADVICE
-    why = _WHY_UNPROTECTED[gap[0].durability]
-    detail = f"for {_length_s(gap):.1f} s {when}: {why}, although no synchronous standby had failed"
-    return replace(working, level=0, detail=detail, advice=advice)
+    detail = f"for {gap.length_s:.1f} s {when}: {gap.weakness.clause}"
+    return replace(working, level=gap.weakness.standbys, detail=detail, advice=advice)
+
+
+def _without_cause(weakness: Weakness) -> Weakness:
+    return weakness._replace(clause=f"{weakness.clause}, although no synchronous standby had failed")
 
 
 def _gaps_after_kills(
     history: History, observations: Sequence[NodeObservation]
-) -> Iterator[tuple[FaultRecord, list[NodeObservation]]]:
+) -> Iterator[tuple[FaultRecord, WeakPeriod]]:
     """For each kill, yield it with the observations in which its target waited for no standby."""
     for fault in history.faults:
         if fault.fault in _KILLS:
             undisturbed = _while_undisturbed(history, observations, fault)
-            yield fault, [seen for seen in undisturbed if seen.durability == "async"]
+            gap = [seen for seen in undisturbed if seen.durability == "async"]
+            yield fault, WeakPeriod(_without_cause(NO_NAMES), gap)
 
 
 def _gaps_after_commands(
-    history: History, observations: Sequence[NodeObservation]
-) -> Iterator[tuple[FaultRecord, list[NodeObservation]]]:
-    """Yield each period without a synchronous standby that only a command explains, with that command.
-
-    A command on any host can do anything. One that restarts a standby may first tell the primary not to wait for it.
-    So a server that stops at any time in the period, or shortly before it, excuses the whole period. An
-    asynchronous standby does not, since no commit waited for it.
-    """
+    history: History, observations: Sequence[NodeObservation], standbys: int
+) -> Iterator[tuple[FaultRecord, WeakPeriod]]:
+    """Yield each period of weaker commits that only a command explains, with the last command before it."""
     commands = [fault for fault in history.faults if fault.fault == _COMMAND]
     if not commands:
         return
-    others = [fault for fault in history.faults if fault.fault != _COMMAND]
-    for period in _unprotected_periods(observations):
-        start_ns = period[0].at_ns
-        since_ns = start_ns - _REACTION_NS
-        earlier = [command for command in commands if command.started_ns <= start_ns]
-        not_over = [other for other in others if other.healed_ns is None or other.healed_ns > since_ns]
-        alone_until_ns = min((other.started_ns for other in not_over), default=math.inf)
-        gap = [seen for seen in period if seen.at_ns < alone_until_ns]
-        may_stop = _asynchronous_standbys(history, since_ns, start_ns)
-        if earlier and gap and _kept_their_roles(observations, since_ns, gap[-1].at_ns, may_stop):
+    gaps = list(with_weaker_settings(observations, standbys))
+    gaps += [_unexplained(history, observations, gap) for gap in with_fewer_standbys(observations, standbys)]
+    for gap in gaps:
+        earlier = [command for command in commands if gap.seen and command.started_ns <= gap.seen[0].at_ns]
+        if earlier:
             yield max(earlier, key=attrgetter("started_ns")), gap
 
 
-def _unprotected_periods(observations: Sequence[NodeObservation]) -> Iterator[list[NodeObservation]]:
-    """Yield each unbroken series of a primary's observations in which its commits waited for no standby."""
-    for node in sorted({seen.node for seen in observations}):
-        of_node = [seen for seen in observations if seen.node == node]
-        for durability, period in groupby(of_node, attrgetter("durability")):
-            if durability in _WHY_UNPROTECTED:
-                yield list(period)
+def _unexplained(history: History, observations: Sequence[NodeObservation], period: WeakPeriod) -> WeakPeriod:
+    """Return the part of a period with fewer standbys that neither another fault nor a server's stop explains.
+
+    A command that restarts a standby may first tell the primary not to wait for it. So a server that stops shortly
+    before or after the period's start explains the whole period. An asynchronous standby does not, since no commit
+    waited for it.
+    """
+    start_ns = period.seen[0].at_ns
+    since_ns = start_ns - _REACTION_NS
+    others = [fault for fault in history.faults if fault.fault != _COMMAND]
+    not_over = [other for other in others if other.healed_ns is None or other.healed_ns > since_ns]
+    alone_until_ns = min((other.started_ns for other in not_over), default=math.inf)
+    gap = [seen for seen in period.seen if seen.at_ns < alone_until_ns]
+    may_stop = _asynchronous_standbys(history, since_ns, start_ns)
+    if gap and not _kept_their_roles(
+        observations, since_ns, min(gap[-1].at_ns, start_ns + _REACTION_NS), may_stop
+    ):
+        gap = []
+    return WeakPeriod(_without_cause(period.weakness), gap)
 
 
 def _asynchronous_standbys(history: History, since_ns: int, until_ns: int) -> set[str]:

@@ -1,0 +1,88 @@
+"""Finds the periods in which a cluster's commits were less safe than at the start of the run."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from functools import partial
+from itertools import groupby
+from typing import Final, NamedTuple
+
+from outlast._internal.base.clock import seconds_between
+from outlast._internal.base.wording import plural
+from outlast._internal.results.history.history import NodeObservation
+
+_COMMIT_STRENGTH: Final = {"off": 0, "false": 0, "no": 0, "0": 0, "local": 0, "remote_write": 1}
+_FLUSHED: Final = 2
+"""The strength of the other values of synchronous_commit, with which a commit waits for a standby's disk."""
+
+
+class Weakness(NamedTuple):
+    """Why commits were less safe, as a clause, and how many standbys still protected them as before."""
+
+    clause: str
+    standbys: int = 0
+
+
+NO_NAMES: Final = Weakness("synchronous_standby_names was empty")
+
+
+@dataclass(frozen=True, slots=True)
+class WeakPeriod:
+    """An unbroken series of one node's observations that show the same weakness."""
+
+    weakness: Weakness
+    seen: Sequence[NodeObservation]
+
+    @property
+    def length_s(self) -> float:
+        return seconds_between(self.seen[0].at_ns, self.seen[-1].at_ns) if self.seen else 0.0
+
+
+def with_fewer_standbys(observations: Sequence[NodeObservation], standbys: int) -> Iterator[WeakPeriod]:
+    """Yield the periods in which a primary waited for fewer than `standbys`. A manager may have caused them."""
+    for of_node in _by_node(observations):
+        yield from _periods(of_node, partial(_missing_standbys, standbys))
+
+
+def with_weaker_settings(observations: Sequence[NodeObservation], standbys: int) -> Iterator[WeakPeriod]:
+    """Yield the periods in which a node had a weaker setting than at first. No manager changes these settings."""
+    for of_node in _by_node(observations):
+        if first := next((seen for seen in of_node if seen.role), None):
+            yield from _periods(of_node, partial(_weaker_setting, standbys, first))
+
+
+def _by_node(observations: Sequence[NodeObservation]) -> Iterator[list[NodeObservation]]:
+    for node in sorted({seen.node for seen in observations}):
+        yield [seen for seen in observations if seen.node == node]
+
+
+def _periods(
+    of_node: Sequence[NodeObservation], weakness_in: Callable[[NodeObservation], Weakness | None]
+) -> Iterator[WeakPeriod]:
+    for weakness, period in groupby(of_node, weakness_in):
+        if weakness:
+            yield WeakPeriod(weakness, list(period))
+
+
+def _missing_standbys(standbys: int, seen: NodeObservation) -> Weakness | None:
+    if seen.durability == "async":
+        return NO_NAMES
+    if seen.sync_standbys and seen.sync_standbys < standbys:
+        return Weakness(
+            f"commits waited for only {plural(seen.sync_standbys, 'standby')}", seen.sync_standbys
+        )
+    return None
+
+
+def _weaker_setting(standbys: int, first: NodeObservation, seen: NodeObservation) -> Weakness | None:
+    if seen.role and first.synced and not seen.synced:
+        return Weakness(f"fsync was off on {seen.node}")
+    if seen.role != "primary":
+        return None
+    if _COMMIT_STRENGTH.get(seen.commit, _FLUSHED) < _COMMIT_STRENGTH.get(first.commit, _FLUSHED):
+        return Weakness(f"synchronous_commit was {seen.commit}")
+    asked = seen.asked_standbys
+    if asked is not None and asked < min(first.asked_standbys or 0, standbys):
+        return Weakness(f"synchronous_node_count was {asked}" if asked else "synchronous_mode was off", asked)
+    return None
