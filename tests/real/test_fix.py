@@ -26,7 +26,7 @@ ASSESSED = {
     ),  # the fix has a watchdog
 }
 
-pytestmark = [pytest.mark.xdist_group("fix"), pytest.mark.timeout(4800)]
+pytestmark = [pytest.mark.xdist_group("fix"), pytest.mark.timeout(6300)]
 
 
 @pytest.fixture
@@ -39,8 +39,8 @@ def production(tmp_path):
 def assessment_of(production):
     if saved := os.environ.get("REAL_ASSESSMENT"):
         return json.loads(Path(saved).read_text())
-    arguments = ("assess", production.copy.name, "--rto", f"{RTO_S}s")
-    assessment = production.outlast.run(*arguments, timeout_s=3000).json
+    arguments = ("assess", production.copy.name, "--rto", f"{RTO_S}s", "--budget", "70m")
+    assessment = production.outlast.run(*arguments, timeout_s=4500).json
     RESULTS.mkdir(parents=True, exist_ok=True)
     (RESULTS / "assessment.json").write_text(json.dumps(assessment, indent=2))
     return assessment
