@@ -11,6 +11,7 @@ from outlast._internal.lab.hosts.base import Host, Program
 from outlast._internal.lab.interfaces import credentials
 from outlast._internal.lab.interfaces.base import Cluster, HasPrimary, HasServers
 from outlast._internal.lab.interfaces.programs import missing
+from outlast._internal.lab.interfaces.wait import wait_for_successor
 from outlast._internal.monitoring import postgres_exporter
 from outlast._internal.monitoring.exporter import config
 from outlast._internal.monitoring.exporter.config import ExporterConfig, ExporterTarget
@@ -26,6 +27,7 @@ PROCESS: Final = "exporter"
 LOG: Final = "log/exporter.log"
 ROLE: Final = "outlast_monitor"
 """The exporters' database role. It is a member of pg_monitor, which can read statistics but not change data."""
+_PRIMARY_S: Final = 10.0
 
 
 async def start(cluster: Cluster, host: Host, running: set[str]) -> None:
@@ -90,9 +92,10 @@ async def _make_role(cluster: Cluster) -> str:
     """Create the exporters' role on the primary and return its password."""
     known = credentials.load(cluster.lab.folder)
     password = credentials.generate(cluster.lab.folder, [*known.passwords, ROLE]).password(ROLE)
-    primary = await cluster.primary() if isinstance(cluster, HasPrimary) else None
-    if primary is None or not isinstance(cluster, HasServers):
+    if not (isinstance(cluster, HasPrimary) and isinstance(cluster, HasServers)):
         raise ClusterError("cannot create the exporter's database role: the cluster has no primary")
+    # On a busy machine, a single probe can miss the primary.
+    primary = await wait_for_successor(cluster.primary, "", _PRIMARY_S, "primary")
     connection = await cluster.connect(primary, timeout_s=10.0)
     try:
         there = await connection.execute("SELECT 1 FROM pg_roles WHERE rolname = %s", (ROLE,))
