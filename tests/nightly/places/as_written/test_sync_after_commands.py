@@ -49,6 +49,12 @@ def site(tmp_path):
         pytest.param(lowered("SYSTEM", reload_after_reset=False), "fail", "was local", id="reset-not-loaded"),
         pytest.param(lowered("ROLE ALL", value="remote_write"), "fail", "was remote_write", id="roles"),
         pytest.param(lowered("SYSTEM", "fsync", "off"), "fail", "fsync was off on db", id="fsync"),
+        pytest.param(
+            RESTART + lowered("SYSTEM", "synchronous_standby_names", "''"),
+            "fail",
+            "had overridden",
+            id="overridden",
+        ),
         pytest.param(RESTART, "pass", "still working: synchronous replication", id="restart"),
         pytest.param(
             f"{CTL} pause --wait; {CTL} resume --wait", "pass", "still working", id="pause-and-resume"

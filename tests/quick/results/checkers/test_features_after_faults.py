@@ -64,7 +64,7 @@ def checked_with_a_gap(faults, standby_down=(), standby_was="sync", gap=range(5,
 def test_commits_must_wait_for_a_standby_throughout_a_restart_of_the_primarys_manager(name):
     finding = checked_with_a_gap([fault(3, name)])
     assert finding.verdict == "fail"
-    assert f"sync did not work for 2.0 s after {name} on n1" in finding.summary
+    assert f"sync was weakened for 2.0 s after {name} on n1" in finding.summary
 
 
 def command(at, host="n1", **params):
@@ -84,7 +84,7 @@ def command(at, host="n1", **params):
 def test_a_command_must_not_turn_synchronous_replication_off_for_a_while(faults, standby_down, expected):
     finding = checked_with_a_gap(faults, standby_down)
     assert finding.verdict == "fail"
-    assert f"sync did not work for {expected}" in finding.summary
+    assert f"sync was weakened for {expected}" in finding.summary
 
 
 @pytest.mark.parametrize(
@@ -94,6 +94,11 @@ def test_a_command_must_not_turn_synchronous_replication_off_for_a_while(faults,
         ({"commit": "off"}, "synchronous_commit was off", 0),
         ({"commit": "remote_write"}, "synchronous_commit was remote_write", 0),
         ({"synced": False}, "fsync was off on n1", 0),
+        (
+            {"has_altered_names": True, "sync_standbys": 0},
+            "ALTER SYSTEM had overridden Patroni's synchronous_standby_names",
+            0,
+        ),
         ({"asked_standbys": 0}, "synchronous_mode was off", 0),
         ({"asked_standbys": 1}, "synchronous_node_count was 1", 1),
     ],
@@ -115,6 +120,16 @@ def test_only_a_restart_excuses_fewer_standbys(standby_down, verdict):
     finding = checked_with_a_gap([command(3)], standby_down, sync_standbys=1)
     assert finding.verdict == verdict
     assert "commits waited for only 1 standby" in finding.summary
+
+
+@pytest.mark.parametrize(
+    ("asked", "down_at", "verdict"), [(None, 18, "pass"), (None, 10, "unknown"), (2, 10, "pass")]
+)
+def test_only_patroni_is_known_to_react_late_to_a_restart(asked, down_at, verdict):
+    finding = checked_with_a_gap(
+        [command(1)], (down_at,), gap=range(20, 25), durability="async", asked_standbys=asked
+    )
+    assert finding.verdict == verdict
 
 
 def test_a_restart_long_after_the_start_of_a_gap_does_not_excuse_it():
@@ -149,7 +164,10 @@ def test_the_restart_of_an_asynchronous_standby_explains_no_gap():
 def test_a_gap_that_a_restart_explains_is_still_reported(standby_was):
     finding = checked_with_a_gap([command(1)], standby_down=(2,), standby_was=standby_was)
     assert finding.verdict == "pass"
-    assert "synchronous_standby_names was empty for 2.0 s, which is not counted" in finding.summary
+    assert (
+        "synchronous_standby_names was empty for 2.0 s in all. A failure in that time can lose commits"
+        in finding.summary
+    )
 
 
 def test_a_lost_feature_is_named_with_advice():

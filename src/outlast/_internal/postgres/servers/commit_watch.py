@@ -20,6 +20,7 @@ class CommitSettings:
     commit: str
     synced: bool
     asked_standbys: int | None = None
+    has_altered_names: bool = False
 
 
 class CommitWatch:

@@ -259,6 +259,7 @@ def _observation(node: str, seen: views.ServerView, state: str, settings: Commit
         commit=settings.commit.lower(),
         sync_standbys=standby_names(seen.standby_names).count if is_primary else None,
         asked_standbys=settings.asked_standbys,
+        has_altered_names=settings.has_altered_names,
     )
 
 

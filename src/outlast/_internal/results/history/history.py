@@ -147,6 +147,7 @@ class NodeObservation:
         sync_standbys: The number of standbys that a primary's ``synchronous_standby_names`` demands, if it is known.
         asked_standbys: The number of synchronous standbys that Patroni's dynamic configuration asks for, if it is
             known.
+        has_altered_names: Whether ``synchronous_standby_names`` is known to come from ALTER SYSTEM.
     """
 
     at_ns: int
@@ -163,6 +164,7 @@ class NodeObservation:
     commit: str = ""
     sync_standbys: int | None = None
     asked_standbys: int | None = None
+    has_altered_names: bool = False
 
 
 TOOL: Final = "tool"

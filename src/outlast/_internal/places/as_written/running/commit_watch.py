@@ -15,16 +15,17 @@ from outlast._internal.postgres.servers import views
 from outlast._internal.postgres.servers.commit_watch import TIMEOUT_S, CommitSettings, CommitWatch
 from outlast._internal.postgres.servers.commits import ROLE_COMMIT
 
-_EVERY_NS: Final = NS_PER_S // 2
+_EVERY_NS: Final = NS_PER_S // 5
 # Patroni saves its dynamic configuration in the data directory once it has applied it.
 _SETTINGS: Final = sql.SQL("""
 SELECT ({of_role}), pg_conf_load_time()::text, current_setting('fsync'),
        pg_read_file('patroni.dynamic.json', 0, 1000000, true)
 """)
+_NAMES_FILE: Final = "SELECT sourcefile FROM pg_settings WHERE name = 'synchronous_standby_names'"
 
 
 class FollowingCommitWatch(CommitWatch):
-    """Reads the settings twice a second, over a superuser's connection. `user` and `database` are the clients'."""
+    """Reads the settings five times a second, over a superuser's connection. `user` and `database` are the clients'."""
 
     def __init__(self, connection: views.Connection, user: str, database: str) -> None:
         super().__init__(connection)
@@ -33,6 +34,7 @@ class FollowingCommitWatch(CommitWatch):
         self._read_ns = 0
         self._loaded_at = ""
         self._loaded_commit = ""
+        self._has_altered_names = False
 
     async def current(self) -> CommitSettings:
         if self._settings is None or now_ns() - self._read_ns >= _EVERY_NS:
@@ -46,7 +48,9 @@ class FollowingCommitWatch(CommitWatch):
         )
         if loaded_at != self._loaded_at:  # an edit of the files counts only once the server has loaded it
             self._loaded_at, self._loaded_commit = loaded_at, await self._commit_in_files()
-        return CommitSettings(of_role or self._loaded_commit, fsync != "off", _asked_standbys(dynamic or ""))
+            self._has_altered_names = (await self._text(_NAMES_FILE)).endswith("postgresql.auto.conf")
+        commit = of_role or self._loaded_commit
+        return CommitSettings(commit, fsync != "off", _asked_standbys(dynamic or ""), self._has_altered_names)
 
 
 @lru_cache(maxsize=8)

@@ -8,7 +8,8 @@ from typing import ClassVar
 
 from outlast._internal.base.documents import JSON
 from outlast._internal.results.checkers.availability.sync_lapses import (
-    describe_explained_gap,
+    describe_doubtful_gap,
+    describe_explained_gaps,
     find_sync_lapse,
 )
 from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
@@ -66,6 +67,8 @@ class StillWorks:
                 evidence=(*evidence, *already_broken),
                 cause=_cause(lost, lapses),
             )
+        if doubt := describe_doubtful_gap(history, record):
+            return Finding(self.name, Verdict.UNKNOWN, doubt, limit=True, evidence=already_broken)
         remarks = (*_explained_gap(history, record), *already_broken)
         clauses = [*_passing_clauses(record), *(piece.message for piece in remarks)]
         summary = "; ".join(clauses) or "there was no feature to compare"
@@ -78,7 +81,7 @@ def _is_covered(lapse: FeatureState, lost: Sequence[FeatureState]) -> bool:
 
 
 def _explained_gap(history: History, record: FeatureRecord) -> list[Evidence]:
-    message = describe_explained_gap(history, record)
+    message = describe_explained_gaps(history, record)
     details: dict[str, JSON] = {
         "feature": FeatureKind.SYNCHRONOUS.value,
         ALREADY_BROKEN: False,
@@ -103,7 +106,8 @@ def _loss_evidence(state: FeatureState) -> Evidence:
 
 
 def _lapse_evidence(state: FeatureState) -> Evidence:
-    evidence = _evidence(state, f"did not work {state.detail}")
+    verb = "was weakened" if state.kind is FeatureKind.SYNCHRONOUS else "did not work"
+    evidence = _evidence(state, f"{verb} {state.detail}")
     details = {**evidence.details, LEVEL: state.level, RESTORED: True}
     if state.level_max == 0:
         details[WITHOUT_STANDBY] = True
@@ -128,10 +132,12 @@ def _cause(lost: Sequence[FeatureState], lapses: Sequence[FeatureState]) -> Caus
     sentences = []
     if lost:
         sentences.append(f"After the faults, the cluster did not restore {_names(lost)}.")
-    if lapses:
+    if missing := [state for state in lapses if state.kind is not FeatureKind.SYNCHRONOUS]:
         sentences.append(
-            f"The workload kept writing, but for a while the cluster was without {_names(lapses)}."
+            f"The workload kept writing, but for a while the cluster was without {_names(missing)}."
         )
+    if len(missing) < len(lapses):
+        sentences.append("For a while, commits were acknowledged with less protection than before.")
     states = [*lost, *lapses]
     return Cause(
         rule=f"{states[0].kind}-lost",

@@ -31,6 +31,8 @@ _COMMAND_ADVICE: Final = (
 )
 _REACTION_NS: Final = 30 * NS_PER_S
 """How long before or after a server's stop the primary may cease to wait for a standby because of that stop."""
+_PROMPT_NS: Final = 5 * NS_PER_S
+"""How soon after a server's return such a reaction is certainly the manager's."""
 
 
 def find_sync_lapse(history: History, record: FeatureRecord) -> FeatureState | None:
@@ -43,23 +45,47 @@ def find_sync_lapse(history: History, record: FeatureRecord) -> FeatureState | N
         *_gaps_after_kills(history, observations),
         *_gaps_after_commands(history, observations, working.level),
     )
-    lapses = [_lapse(working, fault, gap) for fault, gap in gaps if gap.length_s]
-    return min(lapses, key=attrgetter("level"), default=None)
+    return min((_lapse(working, fault, gap) for fault, gap in gaps), key=attrgetter("level"), default=None)
 
 
-def describe_explained_gap(history: History, record: FeatureRecord) -> str:
-    """Return a clause on the worst gap in a run of commands that has no lapse, or "" if there was none."""
+def describe_doubtful_gap(history: History, record: FeatureRecord) -> str:
+    """Return a clause on a gap that a command or a manager's late reaction may have caused, or "".
+
+    Patroni is known to react late, and the settings show what a command has asked of it.
+    """
+    gaps = _gaps_in_run_of_commands(history, record)
+    for gap in gaps:
+        start_ns = gap.seen[0].at_ns
+        goes_on = any(start_ns - _PROMPT_NS <= other.seen[-1].at_ns < start_ns for other in gaps)
+        if goes_on or gap.seen[0].asked_standbys:
+            continue
+        if _unexplained(history, _of_nodes(history), gap, _PROMPT_NS).length_s:
+            return (
+                f"{gap.weakness.clause} for {gap.length_s:.1f} s, beginning some seconds after a server's restart. "
+                "A command or the cluster's manager may have done that. To tell which, wait 30 s after the restart"
+            )
+    return ""
+
+
+def describe_explained_gaps(history: History, record: FeatureRecord) -> str:
+    """Return a clause on the gaps in a run of commands that has no lapse, or "" if there were none."""
+    totals_s: dict[Weakness, float] = {}
+    for gap in _gaps_in_run_of_commands(history, record):
+        totals_s[gap.weakness] = totals_s.get(gap.weakness, 0.0) + gap.length_s
+    if not totals_s:
+        return ""
+    clauses = [f"{weakness.clause} for {total_s:.1f} s in all" for weakness, total_s in totals_s.items()]
+    return (
+        f"{', and '.join(clauses)}. A failure in that time can lose commits. That is not counted, because your "
+        "configuration allows it around a server's stop or another fault"
+    )
+
+
+def _gaps_in_run_of_commands(history: History, record: FeatureRecord) -> list[WeakPeriod]:
     working = _working_before(record)
     if not working or all(fault.fault != _COMMAND for fault in history.faults):
-        return ""
-    gaps = [gap for gap in with_fewer_standbys(_of_nodes(history), working.level) if gap.length_s]
-    if not gaps:
-        return ""
-    worst = min(gaps, key=lambda gap: (gap.weakness.standbys, -gap.length_s))
-    return (
-        f"{worst.weakness.clause} for {worst.length_s:.1f} s, which is not counted, because a server's stop or "
-        "another fault can explain it"
-    )
+        return []
+    return [gap for gap in with_fewer_standbys(_of_nodes(history), working.level) if gap.length_s]
 
 
 def _working_before(record: FeatureRecord) -> FeatureState | None:
@@ -77,7 +103,8 @@ def _lapse(working: FeatureState, fault: FaultRecord, gap: WeakPeriod) -> Featur
     if fault.fault == _COMMAND:
         when = f"once {fault.params.get('title') or 'the command'} on {hosts} had begun"
         advice = _COMMAND_ADVICE
-    detail = f"for {gap.length_s:.1f} s {when}: {gap.weakness.clause}"
+    length = f"for {gap.length_s:.1f} s" if gap.length_s >= 0.1 else "for a moment"
+    detail = f"{length} {when}: {gap.weakness.clause}"
     return replace(working, level=gap.weakness.standbys, detail=detail, advice=advice)
 
 
@@ -93,7 +120,8 @@ def _gaps_after_kills(
         if fault.fault in _KILLS:
             undisturbed = _while_undisturbed(history, observations, fault)
             gap = [seen for seen in undisturbed if seen.durability == "async"]
-            yield fault, WeakPeriod(_without_cause(NO_NAMES), gap)
+            if len(gap) > 1:
+                yield fault, WeakPeriod(_without_cause(NO_NAMES), gap)
 
 
 def _gaps_after_commands(
@@ -104,19 +132,27 @@ def _gaps_after_commands(
     if not commands:
         return
     gaps = list(with_weaker_settings(observations, standbys))
-    gaps += [_unexplained(history, observations, gap) for gap in with_fewer_standbys(observations, standbys)]
+    for period in with_fewer_standbys(observations, standbys):
+        gap = _unexplained(history, observations, period, _REACTION_NS)
+        if gap.length_s:
+            gaps.append(gap)
     for gap in gaps:
-        earlier = [command for command in commands if gap.seen and command.started_ns <= gap.seen[0].at_ns]
+        earlier = [command for command in commands if command.started_ns <= gap.seen[0].at_ns]
         if earlier:
             yield max(earlier, key=attrgetter("started_ns")), gap
 
 
-def _unexplained(history: History, observations: Sequence[NodeObservation], period: WeakPeriod) -> WeakPeriod:
+def _unexplained(
+    history: History, observations: Sequence[NodeObservation], period: WeakPeriod, delay_ns: int
+) -> WeakPeriod:
     """Return the part of a period with fewer standbys that neither another fault nor a server's stop explains.
 
     A command that restarts a standby may first tell the primary not to wait for it. So a server that stops shortly
     before or after the period's start explains the whole period. An asynchronous standby does not, since no commit
     waited for it.
+
+    Args:
+        delay_ns: For how long after a server's return its stop still explains a period.
     """
     start_ns = period.seen[0].at_ns
     since_ns = start_ns - _REACTION_NS
@@ -125,9 +161,8 @@ def _unexplained(history: History, observations: Sequence[NodeObservation], peri
     alone_until_ns = min((other.started_ns for other in not_over), default=math.inf)
     gap = [seen for seen in period.seen if seen.at_ns < alone_until_ns]
     may_stop = _asynchronous_standbys(history, since_ns, start_ns)
-    if gap and not _kept_their_roles(
-        observations, since_ns, min(gap[-1].at_ns, start_ns + _REACTION_NS), may_stop
-    ):
+    until_ns = min(gap[-1].at_ns, start_ns + _REACTION_NS) if gap else start_ns
+    if not _kept_their_roles(observations, start_ns - delay_ns, until_ns, may_stop):
         gap = []
     return WeakPeriod(_without_cause(period.weakness), gap)
 

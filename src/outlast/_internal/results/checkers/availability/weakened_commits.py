@@ -82,6 +82,9 @@ def _weaker_setting(standbys: int, first: NodeObservation, seen: NodeObservation
         return None
     if _COMMIT_STRENGTH.get(seen.commit, _FLUSHED) < _COMMIT_STRENGTH.get(first.commit, _FLUSHED):
         return Weakness(f"synchronous_commit was {seen.commit}")
+    is_overridden = seen.has_altered_names and not first.has_altered_names
+    if first.asked_standbys and is_overridden and (named := seen.sync_standbys or 0) < standbys:
+        return Weakness("ALTER SYSTEM had overridden Patroni's synchronous_standby_names", named)
     asked = seen.asked_standbys
     if asked is not None and asked < min(first.asked_standbys or 0, standbys):
         return Weakness(f"synchronous_node_count was {asked}" if asked else "synchronous_mode was off", asked)
