@@ -313,6 +313,17 @@ def test_a_service_that_is_not_enabled_is_named_after_a_power_failure():
     assert "systemctl enable keepalived on db2" in system(spec.system).advice(spec, symptom)
 
 
+def test_a_patroni_that_exited_without_etcd_is_restarted_by_the_fix():
+    by_host()
+    for host in HOSTS:
+        write(f"{host}/etc/systemd/system/patroni.service.d/never.conf", "[Service]\nRestart=no\n")
+    spec = read()
+    drill = failures(spec)["stale-node-boots-first"].drill
+    symptom = ObservedSymptom(kind=FindingKind.NO_REJOIN, drill=drill, causes=("exited-without-dcs",))
+    (remedy,) = system(spec.system).remedies(spec, symptom)
+    assert remedy.settings["unit.patroni.Restart"] == "on-failure"
+
+
 def test_a_pooled_route_that_the_workload_does_not_take_is_a_duty():
     by_host()
     edit("db?/etc/pgbouncer/pgbouncer.ini", "[databases]\n", "[databases]\nerp_ro = host=db2\n")

@@ -1858,6 +1858,24 @@ consul-agent-stopped-stops-writes:
     - [21.7, 21.7, "db1", "patroni", "INFO: demoting self because DCS is not accessible and I was a leader"]
     - [25.3, 25.3, "db3", "patroni", "INFO: promoted self to leader by acquiring session lock"]
 
+patroni-boots-before-etcd-has-a-quorum:
+  system: patroni
+  settings: {"sync": "on", "route": "pgbouncer"}
+  kinds: {}
+  end_s: 114.7
+  finding: ["replicas_equal", "db1 did not come back or did not catch up", {"node": "db1"}]
+  cause: exited-without-dcs
+  faults:
+    - [2.1, 34.9, "stop_all_start_all", "db1", {}]
+    - [28.1, 80.3, "host_power_off", "db3", {}]
+  probes:
+    db1: [[-0.5, "primary", 1], [3.0, "", 0]]
+    db3: [[-0.5, "standby", 1], [9.0, "primary", 2], [28.2, "", 0], [113.0, "primary", 3]]
+  lines:
+    - [50.2, 50.2, "db1", "patroni", "  File \"patroni/dcs/etcd3.py\", line 803, in create_lease"]
+    - [50.2, 50.2, "db1", "patroni", "etcd.EtcdConnectionFailed: No more machines in the cluster"]
+    - [50.9, 50.9, "db1", "systemd", "patroni@15-main.service is failed (status 1)"]
+
 consul-agent-stays-stopped:
   system: patroni
   settings: {"sync": "off", "route": "libpq"}

@@ -75,6 +75,8 @@ recorded:
     - "pg-node-2 leads from now on (term 2)"
     - "seen in 2 looks: pg-node-1 takes no writes"
   patroni:
+    - "  File \"patroni/dcs/etcd3.py\", line 803, in create_lease"
+    - "etcd.EtcdConnectionFailed: No more machines in the cluster"
     - "ERROR: Failed to execute ['/etc/patroni/fence.sh']"
     - "INFO: Can not figure out my timeline"
     - "INFO: pre_promote script `/usr/local/bin/fence.sh` exited with 0"
@@ -208,6 +210,7 @@ recorded:
     - "[WARNING] unable to ping \"host=db1 user=repmgr dbname=repmgr connect_timeout=2\""
     - "[WARNING] unable to reconnect to node 1 after 4 attempts"
   systemd:
+    - "patroni@15-main.service is failed (status 1)"
     - "pgbouncer.service is failed"
     - "consul.service is inactive"
     - "postgresql.service is active"

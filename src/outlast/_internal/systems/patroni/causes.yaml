@@ -321,6 +321,20 @@ rules:
     changes: []
     permanent: false
 
+  - id: exited-without-dcs
+    explains: [node-behind]
+    cause: Patroni on {node} exited because etcd had no quorum when it started, and systemd did not start it again.
+    when:
+      - {log: patroni, node: subject, at: until-end, match: 'EtcdConnectionFailed: No more machines in the cluster'}
+      - {log: patroni, node: subject, at: until-end, match: 'in create_lease'}
+      - {log: systemd, node: subject, at: until-end, match: '^patroni\S*\.service is failed \(status 1\)'}
+    unless:
+      - {log: patroni, node: subject, at: second-half, match: 'Lock owner|no action'}
+    remedy:
+      - text: Set Restart=on-failure in Patroni's unit.
+        risk: If Patroni keeps crashing, it is started again up to its unit's start limit.
+    permanent: true
+
   - id: standby-without-dcs
     explains: [node-behind]
     cause: Patroni on {node} could not reach the DCS, from which it learns which primary to follow.

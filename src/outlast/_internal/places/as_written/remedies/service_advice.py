@@ -44,6 +44,8 @@ def service_advice(spec: ClusterSpec, stack: Stack, symptom: ObservedSymptom) ->
         return None
     if symptom.kind is FindingKind.NO_REJOIN and (advice := _for_tied_patroni(stack, symptom.drill)):
         return advice
+    if "exited-without-dcs" in symptom.causes and (advice := _for_exited_patroni(stack)):
+        return advice
     if advice := _for_stale_pid_file(stack, symptom):
         return advice
     if "follows-without-rewind" in symptom.causes and (advice := _for_unclean_stop(stack, symptom.drill)):
@@ -123,6 +125,14 @@ def _for_tied_patroni(stack: Stack, drill: DrillSpec) -> ServiceAdvice | None:
                     f"{key}= in {patroni.unit.name}.service with Wants= and After=."
                 )
     return None
+
+
+def _for_exited_patroni(stack: Stack) -> ServiceAdvice | None:
+    units = [unit for unit in slow_to_restart(stack, "patroni") if not is_container(unit)]
+    if not units:
+        return None
+    text = "Have Patroni started again whenever it fails, because it exits if it starts while etcd has no quorum."
+    return ServiceAdvice(text, (restart_remedy(units, "Patroni"),))
 
 
 def _for_stale_pid_file(stack: Stack, symptom: ObservedSymptom) -> ServiceAdvice | None:
