@@ -23,7 +23,7 @@ class CommitSettings:
     has_altered_names: bool = False
 
 
-class CommitWatch:
+class CommitSettingsWatch:
     """Reads the settings once, which is enough where no step of a run can change them.
 
     Args:

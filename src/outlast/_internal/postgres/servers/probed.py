@@ -23,7 +23,7 @@ from outlast._internal.lab.interfaces.patience import probing
 from outlast._internal.lab.interfaces.probes import ObservationSink
 from outlast._internal.lab.interfaces.safety import ConfinesLoad
 from outlast._internal.postgres.servers import views
-from outlast._internal.postgres.servers.commit_watch import CommitSettings, CommitWatch
+from outlast._internal.postgres.servers.commit_watch import CommitSettings, CommitSettingsWatch
 from outlast._internal.postgres.servers.commits import FLUSHED_WRITE, WRITE, commits_async
 from outlast._internal.postgres.servers.commits import durability as durability
 from outlast._internal.postgres.servers.markers import TableMarkers
@@ -149,8 +149,8 @@ class ProbedServers(ABC):
         """Return the clients' value of synchronous_commit, or "" if they use the value in the servers' files."""
         return self.synchronous_commit
 
-    async def _watch_commits(self, connection: Connection) -> CommitWatch:
-        return CommitWatch(connection, await self._client_commit(connection))
+    async def _watch_commits(self, connection: Connection) -> CommitSettingsWatch:
+        return CommitSettingsWatch(connection, await self._client_commit(connection))
 
     async def observe(self, node: str, sink: ObservationSink) -> None:
         """Sample a server over one connection until cancelled, and reconnect when that fails."""
@@ -219,7 +219,9 @@ class ProbedServers(ABC):
         return cast("float", seconds)
 
 
-async def _sample(node: str, connection: Connection, sink: ObservationSink, commits: CommitWatch) -> None:
+async def _sample(
+    node: str, connection: Connection, sink: ObservationSink, commits: CommitSettingsWatch
+) -> None:
     is_shown = await within(connection, sees_replication(connection), SAMPLE_TIMEOUT_S)
     lags_ns, has_standbys = 0, False
     while True:

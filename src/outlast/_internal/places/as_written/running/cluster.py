@@ -47,7 +47,7 @@ from outlast._internal.places.as_written.production.archive import archive_direc
 from outlast._internal.places.as_written.production.named_features import NamedFeatures
 from outlast._internal.places.as_written.reading.reader import stack_of
 from outlast._internal.places.as_written.running import archiver, faults, rejoin, returning_services
-from outlast._internal.places.as_written.running.commit_watch import FollowingCommitWatch
+from outlast._internal.places.as_written.running.commit_watch import FollowingSettingsWatch
 from outlast._internal.places.as_written.running.control import HostControl
 from outlast._internal.places.as_written.running.entries import probed_entries
 from outlast._internal.places.as_written.running.hop_layout import current_layout
@@ -140,8 +140,8 @@ class StackCluster(HostControl, FeaturedServers):
         rows = await views.fetch_within(connection, query, PROBE_S)
         return str(rows[0][0]) if rows else ""
 
-    async def _watch_commits(self, connection: views.Connection) -> FollowingCommitWatch:
-        return FollowingCommitWatch(connection, self.spec.user, self.spec.database)
+    async def _watch_commits(self, connection: views.Connection) -> FollowingSettingsWatch:
+        return FollowingSettingsWatch(connection, self.spec.user, self.spec.database)
 
     async def connect(
         self, node: str, *, database: str = "postgres", user: str = "postgres", timeout_s: float = 2.0

@@ -12,7 +12,7 @@ from outlast._internal.base.clock import now_ns
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.deployment.model.patroni_dynamic import PatroniDynamicConfig
 from outlast._internal.postgres.servers import views
-from outlast._internal.postgres.servers.commit_watch import TIMEOUT_S, CommitSettings, CommitWatch
+from outlast._internal.postgres.servers.commit_watch import TIMEOUT_S, CommitSettings, CommitSettingsWatch
 from outlast._internal.postgres.servers.commits import ROLE_COMMIT
 
 _EVERY_NS: Final = NS_PER_S // 5
@@ -24,7 +24,7 @@ SELECT ({of_role}), pg_conf_load_time()::text, current_setting('fsync'),
 _NAMES_FILE: Final = "SELECT sourcefile FROM pg_settings WHERE name = 'synchronous_standby_names'"
 
 
-class FollowingCommitWatch(CommitWatch):
+class FollowingSettingsWatch(CommitSettingsWatch):
     """Reads the settings five times a second, over a superuser's connection. `user` and `database` are the clients'."""
 
     def __init__(self, connection: views.Connection, user: str, database: str) -> None:

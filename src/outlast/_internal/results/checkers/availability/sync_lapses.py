@@ -15,7 +15,7 @@ from typing import Final
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.results.checkers.availability.weakened_commits import (
     NO_NAMES,
-    Weakness,
+    CommitWeakness,
     WeakPeriod,
     with_fewer_standbys,
     with_weaker_settings,
@@ -69,7 +69,7 @@ def describe_doubtful_gap(history: History, record: FeatureRecord) -> str:
 
 def describe_explained_gaps(history: History, record: FeatureRecord) -> str:
     """Return a clause on the gaps in a run of commands that has no lapse, or "" if there were none."""
-    totals_s: dict[Weakness, float] = {}
+    totals_s: dict[CommitWeakness, float] = {}
     for gap in _gaps_in_run_of_commands(history, record):
         totals_s[gap.weakness] = totals_s.get(gap.weakness, 0.0) + gap.length_s
     if not totals_s:
@@ -108,7 +108,7 @@ def _lapse(working: FeatureState, fault: FaultRecord, gap: WeakPeriod) -> Featur
     return replace(working, level=gap.weakness.standbys, detail=detail, advice=advice)
 
 
-def _without_cause(weakness: Weakness) -> Weakness:
+def _without_cause(weakness: CommitWeakness) -> CommitWeakness:
     return weakness._replace(clause=f"{weakness.clause}, although no synchronous standby had failed")
 
 

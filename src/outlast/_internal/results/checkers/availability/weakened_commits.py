@@ -17,21 +17,21 @@ _FLUSHED: Final = 2
 """The strength of the other values of synchronous_commit, with which a commit waits for a standby's disk."""
 
 
-class Weakness(NamedTuple):
+class CommitWeakness(NamedTuple):
     """Why commits were less safe, as a clause, and how many standbys still protected them as before."""
 
     clause: str
     standbys: int = 0
 
 
-NO_NAMES: Final = Weakness("synchronous_standby_names was empty")
+NO_NAMES: Final = CommitWeakness("synchronous_standby_names was empty")
 
 
 @dataclass(frozen=True, slots=True)
 class WeakPeriod:
     """An unbroken series of one node's observations that show the same weakness."""
 
-    weakness: Weakness
+    weakness: CommitWeakness
     seen: Sequence[NodeObservation]
 
     @property
@@ -58,34 +58,36 @@ def _by_node(observations: Sequence[NodeObservation]) -> Iterator[list[NodeObser
 
 
 def _periods(
-    of_node: Sequence[NodeObservation], weakness_in: Callable[[NodeObservation], Weakness | None]
+    of_node: Sequence[NodeObservation], weakness_in: Callable[[NodeObservation], CommitWeakness | None]
 ) -> Iterator[WeakPeriod]:
     for weakness, period in groupby(of_node, weakness_in):
         if weakness:
             yield WeakPeriod(weakness, list(period))
 
 
-def _missing_standbys(standbys: int, seen: NodeObservation) -> Weakness | None:
+def _missing_standbys(standbys: int, seen: NodeObservation) -> CommitWeakness | None:
     if seen.durability == "async":
         return NO_NAMES
     if seen.sync_standbys and seen.sync_standbys < standbys:
-        return Weakness(
+        return CommitWeakness(
             f"commits waited for only {plural(seen.sync_standbys, 'standby')}", seen.sync_standbys
         )
     return None
 
 
-def _weaker_setting(standbys: int, first: NodeObservation, seen: NodeObservation) -> Weakness | None:
+def _weaker_setting(standbys: int, first: NodeObservation, seen: NodeObservation) -> CommitWeakness | None:
     if seen.role and first.synced and not seen.synced:
-        return Weakness(f"fsync was off on {seen.node}")
+        return CommitWeakness(f"fsync was off on {seen.node}")
     if seen.role != "primary":
         return None
     if _COMMIT_STRENGTH.get(seen.commit, _FLUSHED) < _COMMIT_STRENGTH.get(first.commit, _FLUSHED):
-        return Weakness(f"synchronous_commit was {seen.commit}")
+        return CommitWeakness(f"synchronous_commit was {seen.commit}")
     is_overridden = seen.has_altered_names and not first.has_altered_names
     if first.asked_standbys and is_overridden and (named := seen.sync_standbys or 0) < standbys:
-        return Weakness("ALTER SYSTEM had overridden Patroni's synchronous_standby_names", named)
+        return CommitWeakness("ALTER SYSTEM had overridden Patroni's synchronous_standby_names", named)
     asked = seen.asked_standbys
     if asked is not None and asked < min(first.asked_standbys or 0, standbys):
-        return Weakness(f"synchronous_node_count was {asked}" if asked else "synchronous_mode was off", asked)
+        return CommitWeakness(
+            f"synchronous_node_count was {asked}" if asked else "synchronous_mode was off", asked
+        )
     return None
