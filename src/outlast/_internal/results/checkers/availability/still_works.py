@@ -57,7 +57,8 @@ class StillWorks:
         lost = [] if record.trouble else [_with_advice_of(lapse, state) for state in record.lost]
         lapses = [state for state in record.lapses if not _is_covered(state, lost)]
         if lost or lapses:
-            evidence = (*map(_loss_evidence, lost), *map(_lapse_evidence, lapses))
+            of_lapses = (_lapse_evidence(state, is_weakened=state is lapse) for state in lapses)
+            evidence = (*map(_loss_evidence, lost), *of_lapses)
             return Finding(
                 self.name,
                 Verdict.FAIL,
@@ -105,8 +106,8 @@ def _loss_evidence(state: FeatureState) -> Evidence:
     return replace(evidence, details={**evidence.details, LEVEL: state.level, RESTORED: False})
 
 
-def _lapse_evidence(state: FeatureState) -> Evidence:
-    verb = "was weakened" if state.kind is FeatureKind.SYNCHRONOUS else "did not work"
+def _lapse_evidence(state: FeatureState, *, is_weakened: bool) -> Evidence:
+    verb = "was weakened" if is_weakened else "did not work"
     evidence = _evidence(state, f"{verb} {state.detail}")
     details = {**evidence.details, LEVEL: state.level, RESTORED: True}
     if state.level_max == 0:
