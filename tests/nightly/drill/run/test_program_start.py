@@ -142,9 +142,11 @@ async def test_a_sidecar_that_exits_later_is_no_fault_of_the_program(run):
 
 BUSY_WORKER = """
 import os, time, psycopg
+# Without keepalives, it would wait for ever if the power failed in the middle of a query.
+timeouts = {"connect_timeout": 2, "keepalives_idle": 1, "keepalives_interval": 1, "tcp_user_timeout": 3000}
 while True:
     try:
-        with psycopg.connect(os.environ["DATABASE_URL"], autocommit=True, connect_timeout=2) as db:
+        with psycopg.connect(os.environ["DATABASE_URL"], autocommit=True, **timeouts) as db:
             for number in range(10**9):
                 db.execute("SELECT 1" if number % 20 else "INSERT INTO started_beats SELECT")
                 time.sleep(0.001)
