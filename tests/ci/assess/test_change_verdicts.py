@@ -96,8 +96,7 @@ SYNC_LOST = {**SYNC_LAPSED, "restored": False}
     ("edit", "lost", "verdict"),
     [
         (NO_SYNC, [SYNC_LOST], "pass"),
-        (UNFLUSHED, [SYNC_LAPSED], "pass"),
-        (UNFLUSHED, [SYNC_LOST], "fail"),
+        (UNFLUSHED, [SYNC_LAPSED], "fail"),
         (NO_SYNC, [SYNC_LOST, {**SYNC_LOST, "feature": "archiving"}], "fail"),
         ((PATRONI, "synchronous_mode_strict: true", "synchronous_mode_strict: false"), [SYNC_LOST], "fail"),
     ],

@@ -33,26 +33,18 @@ class ChangeCase(FailureCase):
     def excuse_for(self, kind: FindingKind, runs: Sequence[RunOutcome]) -> str:
         if not self.is_intended(kind, runs):
             return ""
-        if self._stops_flushing and _sync_standbys(self._assessed):
-            return "With the new files, a commit no longer waits until it is on a standby's disk."
         if standbys := _sync_standbys(self._assessed):
             return f"The new files ask for only {plural(standbys, 'synchronous standby')}."
         return "The new files turn synchronous replication off, so a failover can then lose committed writes."
 
     def is_intended(self, kind: FindingKind, runs: Sequence[RunOutcome]) -> bool:
-        """Return whether a finding only shows that the new files ask for weaker synchronous replication."""
+        """Return whether a finding only shows that the new files ask for fewer synchronous standbys, or for none."""
         if kind is not FindingKind.FEATURE_LOST:
             return False
         wanted = _sync_standbys(self._assessed)
         losses = [run.found[kind].sync_loss for run in runs]
-        if self._stops_flushing and all(loss and loss.was_restored for loss in losses):
-            return True
         is_lowered = wanted < _sync_standbys(self.experiment.spec)
         return is_lowered and all(loss and loss.standbys >= wanted for loss in losses)
-
-    @property
-    def _stops_flushing(self) -> bool:
-        return _flushes(self.experiment.spec) and not _flushes(self._assessed)
 
 
 class PowerOffCase(ChangeCase):
@@ -130,13 +122,6 @@ def _sync_standbys(spec: ClusterSpec) -> int:
     settings = facts_of(spec)["settings"]
     waits = durability(settings.get("postgresql.synchronous_commit", ""), "*") == "sync"
     return int(settings["sync_standbys"]) if waits and settings["sync"] != "off" else 0
-
-
-def _flushes(spec: ClusterSpec) -> bool:
-    """Return whether a synchronous standby confirms a commit only once it is on its disk."""
-    settings = facts_of(spec)["settings"]
-    is_synced = settings.get("postgresql.fsync", "").lower() not in ("off", "false", "no", "0")
-    return is_synced and settings.get("postgresql.synchronous_commit", "").lower() != "remote_write"
 
 
 def _refuse_fix(_experiment: Experiment, _settings: Settings) -> NoReturn:
