@@ -90,13 +90,17 @@ NO_SYNC = (PATRONI, "synchronous_mode: true", "synchronous_mode: false")
 UNFLUSHED = (PATRONI, "\n  parameters:\n", "\n  parameters:\n    synchronous_commit: remote_write\n")
 SYNC_LAPSED = {"feature": "synchronous", "level": 0, "restored": True}
 SYNC_LOST = {**SYNC_LAPSED, "restored": False}
+WAS_UNFLUSHED = {**SYNC_LAPSED, "level": 1, "setting": ["synchronous_commit", "remote_write"]}
 
 
 @pytest.mark.parametrize(
     ("edit", "lost", "verdict"),
     [
         (NO_SYNC, [SYNC_LOST], "pass"),
-        (UNFLUSHED, [SYNC_LAPSED], "fail"),
+        (NO_SYNC, [SYNC_LOST, WAS_UNFLUSHED], "fail"),
+        (UNFLUSHED, [WAS_UNFLUSHED], "pass"),
+        (UNFLUSHED, [WAS_UNFLUSHED, SYNC_LAPSED], "fail"),
+        (UNFLUSHED, [WAS_UNFLUSHED, {**WAS_UNFLUSHED, "setting": ["fsync", "off"]}], "fail"),
         (NO_SYNC, [SYNC_LOST, {**SYNC_LOST, "feature": "archiving"}], "fail"),
         ((PATRONI, "synchronous_mode_strict: true", "synchronous_mode_strict: false"), [SYNC_LOST], "fail"),
     ],
@@ -107,9 +111,11 @@ async def test_a_change_may_end_synchronous_replication_only_on_purpose(rehearse
     assert assessment.rollout.has_runbook == (verdict == "pass")
 
 
-@pytest.mark.parametrize(("lost", "has_way_back"), [(SYNC_LAPSED, True), (SYNC_LOST, False)])
-async def test_the_way_back_must_restore_synchronous_replication(rehearse, lost, has_way_back):
-    assessment, _runs = await rehearse({BACK: Happening(lost_features=[lost])}, NO_SYNC, manager="patroni")
+@pytest.mark.parametrize("has_way_back", [True, False])
+@pytest.mark.parametrize(("edit", "lapse"), [(NO_SYNC, SYNC_LAPSED), (UNFLUSHED, WAS_UNFLUSHED)])
+async def test_the_way_back_must_restore_synchronous_replication(rehearse, edit, lapse, has_way_back):
+    back = Happening(lost_features=[{**lapse, "restored": has_way_back}])
+    assessment, _runs = await rehearse({BACK: back}, edit, manager="patroni")
     assert assessment.selected_verdict == "pass"
     assert bool(assessment.rollout.way_back) == has_way_back
 

@@ -68,11 +68,23 @@ def test_a_new_archive_command_that_fails_stops_the_rollout(tmp_path):
 
 
 @needs("haproxy", "keepalived", "pgbouncer")
-def test_synchronous_replication_can_be_turned_off_on_purpose_and_on_again(tmp_path):
+@pytest.mark.parametrize(
+    ("old_text", "new_text", "excuse"),
+    [
+        ("synchronous_mode: true", "synchronous_mode: false", "turn synchronous replication off"),
+        (
+            "\n  parameters:\n",
+            "\n  parameters:\n    synchronous_commit: remote_write\n",
+            "ask for synchronous_commit = remote_write",
+        ),
+    ],
+    ids=["off", "remote_write"],
+)
+def test_commits_can_be_weakened_on_purpose_and_restored(tmp_path, old_text, new_text, excuse):
     new = sound_cluster("patroni", tmp_path)
     old = shutil.copytree(new, tmp_path / "today")
-    change(new, (PATRONI, "synchronous_mode: true", "synchronous_mode: false"))
+    change(new, (PATRONI, old_text, new_text))
     assessment = outlast.assess(str(new), from_=str(old), rto="60s", only="rollout")
     assert assessment.selected_verdict == "pass", assessment.reasons
-    assert assessment.findings[0].excuse.startswith("The new files turn synchronous replication off")
+    assert assessment.findings[0].excuse.startswith(f"The new files {excuse}")
     assert {step.state for step in assessment.rollout.way_back} == {"worked"}, assessment.rollout.no_way_back

@@ -22,9 +22,16 @@ _KINDS_OF_ANY_RUN: Final = frozenset(FindingKind) - {FindingKind.STEP_FAILED, Fi
 
 @dataclass(frozen=True, slots=True)
 class SyncLoss:
-    """How many standbys still confirmed each commit, and whether the run ended with as many as it began with."""
+    """How a run weakened synchronous replication.
+
+    Attributes:
+        standbys: The fewest standbys that still confirmed each commit.
+        settings: The name and the value of each parameter of PostgreSQL that weakened the commits.
+        was_restored: Whether the run ended with commits that were as safe as at its start.
+    """
 
     standbys: int
+    settings: frozenset[tuple[str, str]]
     was_restored: bool
 
 

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from histories import Story, fault, seen, steady
+from histories import Story, fault, s, seen, steady
 
 from outlast._internal.base.config import stored_drill
 from outlast._internal.drill.run.conclude import judge_again
@@ -47,10 +47,10 @@ def killed(target="n1", at=3):
     return fault(at, "process_kill", target)
 
 
-def checked_with_a_gap(faults, standby_down=(), standby_was="sync", gap=range(5, 8), **in_gap):
+def checked_with_a_gap(faults, standby_down=(), standby_was="sync", gap=range(5, 8), after_s=2, **in_gap):
     """Judge a run whose commits wait for two standbys, except in a gap. A standby is down at the given times."""
     observations = []
-    for at in range(gap.stop + 2):
+    for at in range(gap.stop + after_s):
         primary = replace(seen(at, "n1", "primary", 1), durability="sync", sync_standbys=2, asked_standbys=2)
         observations += [replace(primary, **in_gap or {"durability": "async"}) if at in gap else primary]
         observations += [seen(at, "n2", "" if at in standby_down else "standby", 1)]
@@ -92,8 +92,8 @@ def test_a_command_must_not_turn_synchronous_replication_off_for_a_while(faults,
     [
         ({"commit": "local"}, "synchronous_commit was local", 0),
         ({"commit": "off"}, "synchronous_commit was off", 0),
-        ({"commit": "remote_write"}, "synchronous_commit was remote_write", 0),
-        ({"synced": False}, "fsync was off on n1", 0),
+        ({"commit": "remote_write"}, "synchronous_commit was remote_write", 2),
+        ({"synced": False}, "fsync was off on n1", 2),
         (
             {"has_altered_names": True, "sync_standbys": 0},
             "ALTER SYSTEM had overridden Patroni's synchronous_standby_names",
@@ -108,6 +108,21 @@ def test_no_restart_excuses_a_weaker_setting(setting, clause, level):
     assert finding.verdict == "fail"
     assert finding.summary.endswith(f"for 2.0 s once the command on n1 had begun: {clause}")
     assert finding.evidence[0].details["level"] == level
+
+
+def test_one_weakness_does_not_hide_another():
+    finding = checked_with_a_gap([command(3)], commit="remote_write", synced=False, sync_standbys=1)
+    assert [(piece.details["level"], piece.details.get("setting")) for piece in finding.evidence] == [
+        (1, None),
+        (2, ["fsync", "off"]),
+        (2, ["synchronous_commit", "remote_write"]),
+    ]
+
+
+@pytest.mark.parametrize(("after_s", "is_restored"), [(2, True), (0, False)])
+def test_a_setting_is_restored_only_if_the_server_was_seen_without_it(after_s, is_restored):
+    finding = checked_with_a_gap([command(3)], after_s=after_s, commit="local")
+    assert [piece.details["restored"] for piece in finding.evidence] == [is_restored]
 
 
 @pytest.mark.parametrize("setting", [{"commit": "remote_apply"}, {"commit": "on"}, {"asked_standbys": 3}])
@@ -130,6 +145,19 @@ def test_only_patroni_is_known_to_react_late_to_a_restart(asked, down_at, verdic
         [command(1)], (down_at,), gap=range(20, 25), durability="async", asked_standbys=asked
     )
     assert finding.verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("others", "standby_down", "verdict"),
+    [
+        ([], range(4, 10), "unknown"),
+        ([], range(4, 20), "pass"),
+        ([replace(fault(4, "net_partition"), healed_ns=s(10))], (), "unknown"),
+        ([replace(fault(4, "net_partition"), healed_ns=s(20))], (), "pass"),
+    ],
+)
+def test_a_gap_must_end_soon_after_its_cause(others, standby_down, verdict):
+    assert checked_with_a_gap([command(3), *others], standby_down, gap=range(5, 45)).verdict == verdict
 
 
 def test_a_restart_long_after_the_start_of_a_gap_does_not_excuse_it():

@@ -7,12 +7,12 @@ from typing import Final, NoReturn
 
 from outlast._internal.assess.cases import CaseContext, FailureCase
 from outlast._internal.assess.experiment import Experiment
-from outlast._internal.assess.outcome import DATA_KINDS, RunOutcome
+from outlast._internal.assess.outcome import DATA_KINDS, RunOutcome, SyncLoss
 from outlast._internal.assess.plan import RunnablePlan
 from outlast._internal.assess.trials import Settings, Trial, TrialIndex
 from outlast._internal.base.config import ClusterSpec
 from outlast._internal.base.errors import UnavailableError
-from outlast._internal.base.wording import plural
+from outlast._internal.base.wording import joined, plural
 from outlast._internal.places.as_written.section import facts_of
 from outlast._internal.postgres.servers.commits import durability
 from outlast._internal.results.history.assessment import DOWNTIME_KINDS, FindingKind
@@ -33,18 +33,30 @@ class ChangeCase(FailureCase):
     def excuse_for(self, kind: FindingKind, runs: Sequence[RunOutcome]) -> str:
         if not self.is_intended(kind, runs):
             return ""
-        if standbys := _sync_standbys(self._assessed):
-            return f"The new files ask for only {plural(standbys, 'synchronous standby')}."
-        return "The new files turn synchronous replication off, so a failover can then lose committed writes."
+        standbys = _sync_standbys(self._assessed)
+        if not standbys:
+            return "The new files turn synchronous replication off, so a failover can then lose committed writes."
+        losses = filter(None, (run.found[kind].sync_loss for run in runs))
+        wishes = sorted({f"{name} = {value}" for loss in losses for name, value in loss.settings})
+        if standbys < _sync_standbys(self.experiment.spec):
+            wishes.insert(0, f"only {plural(standbys, 'synchronous standby')}")
+        return f"The new files ask for {joined(wishes)}, so commits are less safe than before."
 
     def is_intended(self, kind: FindingKind, runs: Sequence[RunOutcome]) -> bool:
-        """Return whether a finding only shows that the new files ask for fewer synchronous standbys, or for none."""
+        """Return whether a finding only shows that the new files ask for commits that are less safe."""
         if kind is not FindingKind.FEATURE_LOST:
             return False
+        losses = (run.found[kind].sync_loss for run in runs)
+        return all(loss and self._is_asked_for(loss) for loss in losses)
+
+    def _is_asked_for(self, loss: SyncLoss) -> bool:
         wanted = _sync_standbys(self._assessed)
-        losses = [run.found[kind].sync_loss for run in runs]
-        is_lowered = wanted < _sync_standbys(self.experiment.spec)
-        return is_lowered and all(loss and loss.standbys >= wanted for loss in losses)
+        stated = facts_of(self._assessed)["settings"]
+        if loss.standbys < wanted or any(
+            stated.get(f"postgresql.{name}") != value for name, value in loss.settings
+        ):
+            return False
+        return bool(loss.settings) or wanted < _sync_standbys(self.experiment.spec)
 
 
 class PowerOffCase(ChangeCase):

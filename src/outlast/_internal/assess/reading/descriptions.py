@@ -13,6 +13,7 @@ from outlast._internal.results.history.features import (
     ALREADY_BROKEN,
     LEVEL,
     RESTORED,
+    SETTING,
     STILL_WORKS,
     FeatureKind,
 )
@@ -48,10 +49,12 @@ def describe_finding(
 
 def _read_sync_loss(check: CheckResult) -> SyncLoss | None:
     lost = [piece.details for piece in check.evidence if not piece.details[ALREADY_BROKEN]]
-    if [details["feature"] for details in lost] != [FeatureKind.SYNCHRONOUS]:
+    levels = [level for details in lost if isinstance(level := details.get(LEVEL), int)]
+    if not levels or any(details["feature"] != FeatureKind.SYNCHRONOUS for details in lost):
         return None
-    level = lost[0].get(LEVEL)
-    return SyncLoss(level, bool(lost[0][RESTORED])) if isinstance(level, int) else None
+    pairs = [pair for details in lost if isinstance(pair := details.get(SETTING), list)]
+    settings = frozenset((str(name), str(value)) for name, value in pairs)
+    return SyncLoss(min(levels), settings, was_restored=all(details[RESTORED] for details in lost))
 
 
 def list_loss_causes(check: CheckResult) -> list[str]:

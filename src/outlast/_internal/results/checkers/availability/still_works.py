@@ -8,9 +8,10 @@ from typing import ClassVar
 
 from outlast._internal.base.documents import JSON
 from outlast._internal.results.checkers.availability.sync_lapses import (
+    SyncLapse,
     describe_doubtful_gap,
     describe_explained_gaps,
-    find_sync_lapse,
+    find_sync_lapses,
 )
 from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
 from outlast._internal.results.checkers.causes.cause import Cause
@@ -19,6 +20,7 @@ from outlast._internal.results.history.features import (
     LEVEL,
     NOT_COUNTED,
     RESTORED,
+    SETTING,
     STILL_WORKS,
     WITHOUT_STANDBY,
     FeatureKind,
@@ -43,9 +45,8 @@ class StillWorks:
         record = history.features
         if record is None:
             return Finding(self.name, Verdict.UNKNOWN, "the run did not observe the cluster's features")
-        if lapse := find_sync_lapse(history, record):
-            record = replace(record, lapses=(*record.lapses, lapse))
-        lapsed = {state.name for state in record.lapses}
+        weakened = find_sync_lapses(history, record)
+        lapsed = {state.name for state in (*record.lapses, *(lapse.state for lapse in weakened))}
         already_broken = tuple(
             _evidence(state, f"did not work before the faults: {state.detail}", was_broken=True)
             for state in record.before
@@ -54,11 +55,15 @@ class StillWorks:
         if record.trouble and not lapsed:
             summary = f"the cluster's features could not be observed: {record.trouble}"
             return Finding(self.name, Verdict.UNKNOWN, summary, limit=True, evidence=already_broken)
-        lost = [] if record.trouble else [_with_advice_of(lapse, state) for state in record.lost]
+        lost = [] if record.trouble else [_with_advice_of(weakened, state) for state in record.lost]
         lapses = [state for state in record.lapses if not _is_covered(state, lost)]
-        if lost or lapses:
-            of_lapses = (_lapse_evidence(state, is_weakened=state is lapse) for state in lapses)
-            evidence = (*map(_loss_evidence, lost), *of_lapses)
+        weakened = [lapse for lapse in weakened if lapse.setting or not _is_covered(lapse.state, lost)]
+        if lost or lapses or weakened:
+            evidence = (
+                *map(_loss_evidence, lost),
+                *map(_lapse_evidence, lapses),
+                *map(_weakening_evidence, weakened),
+            )
             return Finding(
                 self.name,
                 Verdict.FAIL,
@@ -66,7 +71,7 @@ class StillWorks:
                 value=False,
                 limit=True,
                 evidence=(*evidence, *already_broken),
-                cause=_cause(lost, lapses),
+                cause=_cause(lost, [*lapses, *(lapse.state for lapse in weakened)]),
             )
         if doubt := describe_doubtful_gap(history, record):
             return Finding(self.name, Verdict.UNKNOWN, doubt, limit=True, evidence=already_broken)
@@ -91,9 +96,11 @@ def _explained_gap(history: History, record: FeatureRecord) -> list[Evidence]:
     return [Evidence(message, (), details)] if message else []
 
 
-def _with_advice_of(lapse: FeatureState | None, lost: FeatureState) -> FeatureState:
+def _with_advice_of(weakened: Sequence[SyncLapse], lost: FeatureState) -> FeatureState:
     """Return a lost feature with the advice of its lapse, if it has one, since the lapse shows the cause."""
-    return replace(lost, advice=lapse.advice) if lapse and lapse.name == lost.name else lost
+    if weakened and weakened[0].state.name == lost.name:
+        return replace(lost, advice=weakened[0].state.advice)
+    return lost
 
 
 def _evidence(state: FeatureState, predicate: str, *, was_broken: bool = False) -> Evidence:
@@ -106,12 +113,19 @@ def _loss_evidence(state: FeatureState) -> Evidence:
     return replace(evidence, details={**evidence.details, LEVEL: state.level, RESTORED: False})
 
 
-def _lapse_evidence(state: FeatureState, *, is_weakened: bool) -> Evidence:
-    verb = "was weakened" if is_weakened else "did not work"
+def _lapse_evidence(state: FeatureState, verb: str = "did not work") -> Evidence:
     evidence = _evidence(state, f"{verb} {state.detail}")
     details = {**evidence.details, LEVEL: state.level, RESTORED: True}
     if state.level_max == 0:
         details[WITHOUT_STANDBY] = True
+    return replace(evidence, details=details)
+
+
+def _weakening_evidence(lapse: SyncLapse) -> Evidence:
+    evidence = _lapse_evidence(lapse.state, "was weakened")
+    details = {**evidence.details, RESTORED: not lapse.is_unresolved}
+    if lapse.setting:
+        details[SETTING] = list(lapse.setting)
     return replace(evidence, details=details)
 
 

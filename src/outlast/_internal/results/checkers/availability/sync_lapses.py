@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from operator import attrgetter
 from typing import Final
 
@@ -17,6 +17,7 @@ from outlast._internal.results.checkers.availability.weakened_commits import (
     NO_NAMES,
     CommitWeakness,
     WeakPeriod,
+    lasts_to_the_end,
     with_fewer_standbys,
     with_weaker_settings,
 )
@@ -35,26 +36,52 @@ _PROMPT_NS: Final = 5 * NS_PER_S
 """How soon after a server's return such a reaction is certainly the manager's."""
 
 
-def find_sync_lapse(history: History, record: FeatureRecord) -> FeatureState | None:
-    """Return the lapse with the fewest standbys, or None. A lapse that the record already has is not found again."""
+@dataclass(frozen=True, slots=True)
+class SyncLapse:
+    """One way in which synchronous replication was weakened.
+
+    Attributes:
+        setting: The name and the value of the parameter that weakened it, or None if it had too few standbys.
+        is_unresolved: Whether a server still had that value at the end. Its files may no longer show it.
+    """
+
+    state: FeatureState
+    setting: tuple[str, str] | None
+    is_unresolved: bool
+
+
+def find_sync_lapses(history: History, record: FeatureRecord) -> list[SyncLapse]:
+    """Return the lapse with the fewest standbys, unless the record has one already, and one for each weak setting."""
     working = _working_before(record)
-    if not working or any(state.kind is FeatureKind.SYNCHRONOUS for state in record.lapses):
-        return None
+    if not working:
+        return []
     observations = _of_nodes(history)
     gaps = (
         *_gaps_after_kills(history, observations),
         *_gaps_after_commands(history, observations, working.level),
     )
-    return min((_lapse(working, fault, gap) for fault, gap in gaps), key=attrgetter("level"), default=None)
+    unresolved = {gap.weakness.setting for _, gap in gaps if lasts_to_the_end(gap, observations)} - {None}
+    lapses: dict[tuple[str, str] | None, SyncLapse] = {}
+    for fault, gap in sorted(gaps, key=lambda found: found[1].weakness.standbys):
+        setting = gap.weakness.setting
+        lapses.setdefault(setting, SyncLapse(_lapse(working, fault, gap), setting, setting in unresolved))
+    if any(state.kind is FeatureKind.SYNCHRONOUS for state in record.lapses):
+        lapses.pop(None, None)
+    return list(lapses.values())
 
 
 def describe_doubtful_gap(history: History, record: FeatureRecord) -> str:
     """Return a clause on a gap that a command or a manager's late reaction may have caused, or "".
 
-    Patroni is known to react late, and the settings show what a command has asked of it.
+    Patroni is known to begin such a gap late, and the settings show what a command has asked of it.
     """
     gaps = _gaps_in_run_of_commands(history, record)
     for gap in gaps:
+        if _outlasts_its_cause(history, gap):
+            return (
+                f"{gap.weakness.clause} for {gap.length_s:.1f} s, and for over 30 s after the restart or the fault "
+                "that could explain it. Check whether a command kept the cluster's manager from choosing a standby"
+            )
         start_ns = gap.seen[0].at_ns
         goes_on = any(start_ns - _PROMPT_NS <= other.seen[-1].at_ns < start_ns for other in gaps)
         if goes_on or gap.seen[0].asked_standbys:
@@ -148,23 +175,37 @@ def _unexplained(
     """Return the part of a period with fewer standbys that neither another fault nor a server's stop explains.
 
     A command that restarts a standby may first tell the primary not to wait for it. So a server that stops shortly
-    before or after the period's start explains the whole period. An asynchronous standby does not, since no commit
-    waited for it.
+    before or after the period's start explains the period. An asynchronous standby does not, since no commit waited
+    for it.
 
     Args:
         delay_ns: For how long after a server's return its stop still explains a period.
     """
     start_ns = period.seen[0].at_ns
     since_ns = start_ns - _REACTION_NS
-    others = [fault for fault in history.faults if fault.fault != _COMMAND]
-    not_over = [other for other in others if other.healed_ns is None or other.healed_ns > since_ns]
-    alone_until_ns = min((other.started_ns for other in not_over), default=math.inf)
+    alone_until_ns = min((other.started_ns for other in _other_faults(history, since_ns)), default=math.inf)
     gap = [seen for seen in period.seen if seen.at_ns < alone_until_ns]
     may_stop = _asynchronous_standbys(history, since_ns, start_ns)
     until_ns = min(gap[-1].at_ns, start_ns + _REACTION_NS) if gap else start_ns
     if not _kept_their_roles(observations, start_ns - delay_ns, until_ns, may_stop):
         gap = []
     return WeakPeriod(_without_cause(period.weakness), gap)
+
+
+def _outlasts_its_cause(history: History, period: WeakPeriod) -> bool:
+    """Return whether a period went on for long after every server was back and every other fault was over."""
+    start_ns, end_ns = period.seen[0].at_ns, period.seen[-1].at_ns
+    since_ns = end_ns - _REACTION_NS
+    if since_ns < start_ns or any(other.started_ns <= end_ns for other in _other_faults(history, since_ns)):
+        return False
+    may_stop = _asynchronous_standbys(history, start_ns - _REACTION_NS, start_ns)
+    return _kept_their_roles(_of_nodes(history), since_ns, end_ns, may_stop)
+
+
+def _other_faults(history: History, since_ns: int) -> list[FaultRecord]:
+    """Return the faults that are no commands, and that were not over by a given time."""
+    others = [fault for fault in history.faults if fault.fault != _COMMAND]
+    return [other for other in others if other.healed_ns is None or other.healed_ns > since_ns]
 
 
 def _asynchronous_standbys(history: History, since_ns: int, until_ns: int) -> set[str]:

@@ -18,10 +18,16 @@ _FLUSHED: Final = 2
 
 
 class CommitWeakness(NamedTuple):
-    """Why commits were less safe, as a clause, and how many standbys still protected them as before."""
+    """Why commits were less safe.
+
+    Attributes:
+        standbys: How many standbys still confirmed each commit.
+        setting: The name and the value of the parameter of PostgreSQL that weakened them, if one did.
+    """
 
     clause: str
     standbys: int = 0
+    setting: tuple[str, str] | None = None
 
 
 NO_NAMES: Final = CommitWeakness("synchronous_standby_names was empty")
@@ -39,6 +45,12 @@ class WeakPeriod:
         return seconds_between(self.seen[0].at_ns, self.seen[-1].at_ns) if self.seen else 0.0
 
 
+def lasts_to_the_end(period: WeakPeriod, observations: Sequence[NodeObservation]) -> bool:
+    """Return whether a period ends with its node's last response."""
+    last = period.seen[-1]
+    return not any(seen.node == last.node and seen.role and seen.at_ns > last.at_ns for seen in observations)
+
+
 def with_fewer_standbys(observations: Sequence[NodeObservation], standbys: int) -> Iterator[WeakPeriod]:
     """Yield the periods in which a primary waited for fewer than `standbys`. A manager may have caused them."""
     for of_node in _by_node(observations):
@@ -46,10 +58,14 @@ def with_fewer_standbys(observations: Sequence[NodeObservation], standbys: int) 
 
 
 def with_weaker_settings(observations: Sequence[NodeObservation], standbys: int) -> Iterator[WeakPeriod]:
-    """Yield the periods in which a node had a weaker setting than at first. No manager changes these settings."""
+    """Yield the periods in which a node had a weaker setting than at first. No manager changes these settings.
+
+    Each setting has its own periods, so that one weakness does not hide another.
+    """
     for of_node in _by_node(observations):
         if first := next((seen for seen in of_node if seen.role), None):
-            yield from _periods(of_node, partial(_weaker_setting, standbys, first))
+            for weakness_in in (_weaker_fsync, _weaker_commit, _weaker_patroni):
+                yield from _periods(of_node, partial(weakness_in, standbys, first))
 
 
 def _by_node(observations: Sequence[NodeObservation]) -> Iterator[list[NodeObservation]]:
@@ -75,13 +91,24 @@ def _missing_standbys(standbys: int, seen: NodeObservation) -> CommitWeakness | 
     return None
 
 
-def _weaker_setting(standbys: int, first: NodeObservation, seen: NodeObservation) -> CommitWeakness | None:
+def _weaker_fsync(standbys: int, first: NodeObservation, seen: NodeObservation) -> CommitWeakness | None:
     if seen.role and first.synced and not seen.synced:
-        return CommitWeakness(f"fsync was off on {seen.node}")
+        return CommitWeakness(f"fsync was off on {seen.node}", standbys, ("fsync", "off"))
+    return None
+
+
+def _weaker_commit(standbys: int, first: NodeObservation, seen: NodeObservation) -> CommitWeakness | None:
+    strength = _COMMIT_STRENGTH.get(seen.commit, _FLUSHED)
+    if seen.role != "primary" or strength >= _COMMIT_STRENGTH.get(first.commit, _FLUSHED):
+        return None
+    confirming = standbys if strength else 0
+    value = "off" if seen.durability == "off" else seen.commit
+    return CommitWeakness(f"synchronous_commit was {seen.commit}", confirming, ("synchronous_commit", value))
+
+
+def _weaker_patroni(standbys: int, first: NodeObservation, seen: NodeObservation) -> CommitWeakness | None:
     if seen.role != "primary":
         return None
-    if _COMMIT_STRENGTH.get(seen.commit, _FLUSHED) < _COMMIT_STRENGTH.get(first.commit, _FLUSHED):
-        return CommitWeakness(f"synchronous_commit was {seen.commit}")
     is_overridden = seen.has_altered_names and not first.has_altered_names
     if first.asked_standbys and is_overridden and (named := seen.sync_standbys or 0) < standbys:
         return CommitWeakness("ALTER SYSTEM had overridden Patroni's synchronous_standby_names", named)
