@@ -95,7 +95,7 @@ async def _make_role(cluster: Cluster) -> str:
     if not (isinstance(cluster, HasPrimary) and isinstance(cluster, HasServers)):
         raise ClusterError("cannot create the exporter's database role: the cluster has no primary")
     # On a busy machine, a single probe can miss the primary.
-    primary = await wait_for_successor(cluster.primary, "", _PRIMARY_S, "primary")
+    primary = await wait_for_successor(cluster.primary, old="", timeout_s=_PRIMARY_S, role="primary")
     connection = await cluster.connect(primary, timeout_s=10.0)
     try:
         there = await connection.execute("SELECT 1 FROM pg_roles WHERE rolname = %s", (ROLE,))

@@ -59,24 +59,27 @@ def _describe_steps(rollout: Rollout, assessment: Assessment) -> str:
     worked = sum(step.state == "worked" for step in rollout.steps)
     if not worked:
         return f"The change has {count(total, 'step')}, and none was rehearsed."
-    figures_s = [step.downtime_s for step in rollout.steps]
-    figures_s += [failure.outage_s for failure in assessment.tested if failure.name == ROLLOUT]
-    longest_s = max((figure_s for figure_s in figures_s if figure_s is not None), default=None)
-    downtime = "" if longest_s is None else f", and the longest downtime in a step was {seconds(longest_s)}"
-    for failure in assessment.tested:
-        if (
-            downtime
-            and failure.name == ROLLOUT_POWER_OFF
-            and failure.outage_s is not None
-            and failure.outage_ended
-        ):
-            downtime += f". With a power failure between two steps, it was {seconds(failure.outage_s)}"
+    downtime = _describe_downtime(rollout, assessment)
     if all(step.state == "worked" or not step.command for step in rollout.steps) and worked < total:
         return f"All {count(worked, 'step')} with a command worked{downtime}."
     if worked < total:
         return f"{worked} of the change's {total} steps worked{downtime}. The rest were not rehearsed."
     subject = f"All {total} steps of the change" if total > 1 else "The change's only step"
     return f"{subject} worked{downtime}."
+
+
+def _describe_downtime(rollout: Rollout, assessment: Assessment) -> str:
+    """Return the end of the sentence about the steps, or "" if no downtime was measured."""
+    figures_s = [step.downtime_s for step in rollout.steps]
+    figures_s += [failure.outage_s for failure in assessment.tested if failure.name == ROLLOUT]
+    longest_s = max((figure_s for figure_s in figures_s if figure_s is not None), default=None)
+    if longest_s is None:
+        return ""
+    text = f", and the longest downtime in a step was {seconds(longest_s)}"
+    power_off = next((failure for failure in assessment.tested if failure.name == ROLLOUT_POWER_OFF), None)
+    if power_off is None or power_off.outage_s is None or not power_off.outage_ended:
+        return text
+    return f"{text}. With a power failure between two steps, it was {seconds(power_off.outage_s)}"
 
 
 def describe_excused(assessment: Assessment) -> list[str]:

@@ -203,8 +203,12 @@ def _survival(assessment: Assessment) -> Iterator[str]:
     total = count(len(tested), "test")
     if excepted:
         text = f"passed {len(survived)} of {total}"
+    elif len(tested) == 1:
+        text = f"passed {total}"
+    elif len(tested) == 2:
+        text = "passed both tests"
     else:
-        text = {1: f"passed {total}", 2: "passed both tests"}.get(len(tested), f"passed all {total}")
+        text = f"passed all {total}"
     qualifiers = [count_exceptions(assessment)]
     allowed = [
         finding
