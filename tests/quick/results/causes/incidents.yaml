@@ -1912,6 +1912,24 @@ virtual-ip-not-announced-while-the-network-flaps:
     - [9.1, 76.2, "", "client", "not sent: no connection within 2 s"]
     - [37.2, 37.2, "db2", "keepalived", "(database) Entering MASTER STATE"]
 
+virtual-ip-not-announced-until-the-end:
+  system: patroni
+  settings: {"sync": "off", "route": "pgbouncer"}
+  kinds: {}
+  end_s: 83.5
+  finding: ["outage", "30.2 s of downtime after net_partition on db2", {"from_s": 53.3, "until_s": 83.5}]
+  cause: virtual-ip-not-announced
+  faults:
+    - [50.4, 55.4, "net_partition", "db2", {"kind": "isolate", "clients": "none", "peers": "all"}]
+  probes:
+    db1: [[-0.7, "primary", 1], [80.0, "primary", 1]]
+    db2: [[-0.6, "standby", 1]]
+  lines:
+    - [53.2, 53.2, "db2", "keepalived", "(database) Entering MASTER STATE"]
+    - [55.6, 55.6, "db2", "keepalived", "(database) Master received advert from 192.0.2.11 with higher priority 103, ours 102"]
+    - [57.0, 83.5, "", "client", "not sent: no connection within 2 s"]
+    - [78.0, 78.0, "db1", "hops", "fails keepalived: keepalived on db1 held 192.0.2.10, but the clients' ARP cache led to another host."]
+
 role-may-not-log-in:
   system: patroni
   settings: {"sync": "strict", "route": "haproxy"}

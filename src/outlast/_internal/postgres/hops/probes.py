@@ -131,6 +131,19 @@ async def held_addresses(host: Host) -> set[str]:
     return set(re.findall(r"-- (?!127\.)([\d.]+)\n(?: +/.*\n)*? +/32 host LOCAL", routes))
 
 
+async def sends_elsewhere(sender: Host, address: str, holder: Host) -> bool:
+    """Return whether a host's ARP cache is seen to map an address to a MAC address that its holder does not have."""
+    try:
+        cache = await _output(sender, "cat", "/proc/net/arp")
+        interfaces = await _output(holder, "ip", "-o", "link", "show")
+    except HostError, TimeoutError:
+        return False
+    cached = re.search(
+        rf"^{re.escape(address)} +\S+ +0x2 +(\S+)", cache, re.MULTILINE
+    )  # 0x2 is ATF_COM, complete
+    return bool(cached and interfaces and cached[1] not in interfaces)
+
+
 async def connected_ends(cluster: Cluster, hop: Hop) -> set[tuple[str, int]]:
     """Return the remote address and port of each of a program's connections. Source: Linux's proc_net_tcp.rst."""
     host = cluster.lab.hosts[hop.host]

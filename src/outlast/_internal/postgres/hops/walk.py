@@ -86,6 +86,8 @@ class _HopWalk:
                 return replace(stuck, sentence=" ".join(sentences))
             if obstacle := await self._obstacle(link):
                 return obstacle
+            if result and link is path[0] and (stale := await self._stale_address(link)):
+                return stale
             if result and link.receiver:
                 stuck = self._failed_login(link, link.receiver, result)
         if stuck and stuck.problem == "read-only":
@@ -225,6 +227,17 @@ class _HopWalk:
                 mover, "address-kept", f"{mover} kept {address}, although {receiver} was not running."
             )
         return _blame(receiver, "down", f"{receiver} was not running.")
+
+    async def _stale_address(self, entry: _HopLink) -> StuckHop | None:
+        """Return the holder of the clients' virtual address if their packets go to another host."""
+        address, hosts = entry.target.address, self.cluster.lab.hosts
+        for mover in self.layout.movers.get(address, ()):
+            if mover.host == entry.host and await probes.sends_elsewhere(
+                hosts[CLIENT_HOST], address, hosts[mover.host]
+            ):
+                sentence = f"{mover} held {address}, but the clients' ARP cache led to another host."
+                return _blame(mover, "fails", sentence)
+        return None
 
     async def _without_holder(self, address: str, movers: Sequence[Hop]) -> StuckHop:
         """Return the program that should have taken a virtual address."""
