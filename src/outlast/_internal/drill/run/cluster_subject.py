@@ -35,7 +35,7 @@ from outlast._internal.lab.clusters.health import wait_until_healthy
 from outlast._internal.lab.clusters.observation import Observer
 from outlast._internal.lab.hosts.runtimes import NETNS
 from outlast._internal.lab.interfaces.base import Cluster
-from outlast._internal.lab.interfaces.hooks import LeavesNodesDown
+from outlast._internal.lab.interfaces.hooks import LeavesNodesDown, RecordsSyncStandbys
 from outlast._internal.lab.interfaces.hops import StuckHop
 from outlast._internal.lab.interfaces.kept_probes import keeping_probes
 from outlast._internal.lab.interfaces.remote import CollectsLogs, require_sound_route
@@ -143,6 +143,7 @@ class ClusterSubject(Subject):
                         f"{missing}; refusing to start unless that changes within {settle_s:g} s"
                     )
                 await wait_until_ready(self.cluster, unscaled(settle_s))
+                await self._wait_for_sync_record(settle_s)
                 if self.prepared.drill.both_sites and (site := standby_site_of(self.cluster)):
                     await site.start(self.request.say)
                 if isinstance(self.cluster, ConfinesLoad):
@@ -157,6 +158,12 @@ class ClusterSubject(Subject):
             async with self.observer.running():
                 with self._probing_disk():
                     yield
+
+    async def _wait_for_sync_record(self, timeout_s: float) -> None:
+        """Let the manager catch up after an earlier run. If it never does, this run's faults show that."""
+        if isinstance(self.cluster, RecordsSyncStandbys):
+            with contextlib.suppress(ClusterError):
+                await wait_for(self.cluster.unrecorded_sync_standbys, timeout_s, "the manager's record")
 
     def _probing_disk(self) -> contextlib.AbstractContextManager[None]:
         """Probe this machine's disk if the hosts keep their data in the lab's directory."""

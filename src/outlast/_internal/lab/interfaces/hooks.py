@@ -94,6 +94,15 @@ class ReroutesSlowly(Protocol):
 
 
 @runtime_checkable
+class RecordsSyncStandbys(Protocol):
+    """A cluster whose manager promotes a synchronous standby only after it has recorded that role."""
+
+    async def unrecorded_sync_standbys(self) -> str:
+        """Return what the manager has yet to record, or ""."""
+        ...
+
+
+@runtime_checkable
 class LimitsSampling(Protocol):
     """A cluster whose servers must not be sampled more often than every ``sample_s_min``."""
 

@@ -2,10 +2,13 @@
 
 import pytest
 from toured_cluster import (
+    RECOVERY_S,
     OperatedCluster,
     TouredCluster,
     takeover,
 )
+
+from outlast._internal.base.clock import now_ns
 
 pytestmark = pytest.mark.usefixtures("virtual_clock")
 
@@ -56,6 +59,18 @@ async def test_no_standby_is_disconnected_for_a_node_that_replicates_through_it(
     step = await takeover(cluster, steering="synchronous", is_cautious=is_cautious)
     assert "disconnect synchronous" not in cluster.events
     assert step.pauses_s == [(1, until_s)]
+
+
+@pytest.mark.parametrize(("recorded_s", "off_s"), [(12, 12), (1000, RECOVERY_S)])
+async def test_the_primary_is_lost_only_after_the_manager_has_recorded_its_standby(recorded_s, off_s):
+    cluster = TouredCluster(sync="on")
+
+    async def unrecorded():
+        return "not yet" if cluster.seconds(now_ns()) < recorded_s else ""
+
+    cluster.unrecorded_sync_standbys = unrecorded
+    assert (await takeover(cluster, steering="synchronous")).verdict == "pass"
+    assert off_s <= cluster.times_s["off db1"] <= off_s + 5
 
 
 async def test_the_manager_settles_only_once_a_standby_is_synchronous():

@@ -12,7 +12,7 @@ from outlast._internal.base.wording import joined
 from outlast._internal.drill.run.tour.comeback import Comeback
 from outlast._internal.drill.run.tour.lost_hosts import LostHosts
 from outlast._internal.drill.run.tour.proofs import StepProofs
-from outlast._internal.drill.run.tour.steering import awaited_standbys, settle
+from outlast._internal.drill.run.tour.steering import awaited_standbys, settle, wait_for_sync_record
 from outlast._internal.results.history.coverage import WHOLE_CLUSTER
 from outlast._internal.results.history.duties import PRIMARY_THEN_SUCCESSOR, STANDBYS_THEN_PRIMARY, Duty
 from outlast._internal.results.history.second_loss import LossCount
@@ -111,6 +111,7 @@ class _LossesInTurn:
         if proofs.cluster.spec.sync != "off" and len(proofs.nodes) > 2:
             await proofs.waits.until(is_protected, proofs.recovery_s)
         await asyncio.sleep(proofs.step.settle_s)
+        await wait_for_sync_record(proofs)
         return successor
 
     async def _expect_writes(self) -> bool:

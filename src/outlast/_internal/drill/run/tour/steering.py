@@ -11,6 +11,7 @@ from outlast._internal.base.clock import now_ns, seconds_between
 from outlast._internal.drill.run.injections import OpenInjection
 from outlast._internal.drill.run.tour.endings import StepEndedError, StepHinderedError
 from outlast._internal.drill.run.tour.proofs import StepProofs
+from outlast._internal.lab.interfaces.hooks import RecordsSyncStandbys
 from outlast._internal.results.history.duties import TAKES_OVER
 
 _ARRIVAL_S: Final = 3.0
@@ -57,7 +58,14 @@ async def settle(proofs: StepProofs) -> None:
     if not await proofs.waits.until(is_protected, proofs.recovery_s):
         raise StepEndedError("no standby is synchronous")
     await asyncio.sleep(max(0.0, proofs.step.settle_s - seconds_between(proofs.moved_ns, now_ns())))
+    await wait_for_sync_record(proofs)
     proofs.moved_ns = 0
+
+
+async def wait_for_sync_record(proofs: StepProofs) -> None:
+    """Wait until the manager has recorded its synchronous standbys. If it never does, the next loss shows that."""
+    if isinstance(proofs.cluster, RecordsSyncStandbys):
+        await proofs.waits.lasting_trouble(proofs.cluster.unrecorded_sync_standbys, proofs.recovery_s)
 
 
 async def make_synchronous(proofs: StepProofs, primary: str, node: str) -> bool:

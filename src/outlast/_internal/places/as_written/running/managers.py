@@ -14,8 +14,10 @@ import psycopg
 
 from outlast._internal.base.errors import ClusterError
 from outlast._internal.base.timeout_scaling import scaled
+from outlast._internal.deployment.model.deployment import Deployment
 from outlast._internal.lab.hosts.base import Completed, ProcessInfo
 from outlast._internal.lab.interfaces.base import ClusterView
+from outlast._internal.places.as_written.reading.reader import stack_of
 from outlast._internal.places.as_written.running.cluster import (
     PROBE_S,
     StackCluster,
@@ -27,6 +29,7 @@ from outlast._internal.postgres.servers import views
 from outlast._internal.postgres.servers.remote_probe import one_line
 
 _AWAITED: Final = ("Sync Standby", "Quorum Standby")
+_UNRECORDED: Final = "the DCS does not name the synchronous standbys yet"
 _ADDRESS_LINE: Final = 5
 """The index of the line in postmaster.pid that has the first listen address."""
 _STATES: Final = """
@@ -62,18 +65,42 @@ class PatroniStack(SwitchableStack):
         candidate = ["--candidate", member] if is_chosen or verb == "failover" else []
         return await self.patronictl(node, verb, "--force", *candidate)
 
-    async def confirm_recorded_roles(self) -> None:
-        """Patroni promotes only a standby that the DCS lists as synchronous, and the DCS may lag by one loop."""
-        awaited = [node.name for node in (await self.view()).nodes if node.sync in ("sync", "quorum")]
+    @cached_property
+    def _chooses_sync_standbys(self) -> bool:
+        return self.spec.sync != "off" and Deployment.of(stack_of(self.spec)).patroni.dynamic.is_synchronous
+
+    async def unrecorded_sync_standbys(self) -> str:
+        """Patroni 5 may need several loops to list in the DCS a standby for which commits already wait."""
+        if not self._chooses_sync_standbys:
+            return ""
+        awaited = await self._awaited_members()
         if not awaited:
-            return
-        done = await self.patronictl(awaited[0], "list", "--format", "json")
+            return ""
         try:
-            recorded = {member["Member"] for member in json.loads(done.stdout) if member["Role"] in _AWAITED}
+            recorded = await self._recorded_members(next(iter(awaited)))
+        except ClusterError as error:
+            return error.message
+        # With quorum commit, the DCS may leave out a standby that must not be promoted.
+        is_recorded = recorded if self.spec.sync == "quorum" else recorded.issuperset(awaited.values())
+        return "" if is_recorded else _UNRECORDED
+
+    async def confirm_recorded_roles(self) -> None:
+        """Patroni promotes only a standby that the DCS lists as synchronous, and the DCS may lag behind."""
+        awaited = await self._awaited_members()
+        if awaited and await self._recorded_members(next(iter(awaited))) != set(awaited.values()):
+            raise ClusterError(_UNRECORDED)
+
+    async def _awaited_members(self) -> dict[str, str]:
+        """Return the member name of each node for which the primary's commits may wait."""
+        nodes = (node.name for node in (await self.view()).nodes if node.sync in ("sync", "quorum"))
+        return {node: self.facts["hosts"][node]["member"] for node in nodes}
+
+    async def _recorded_members(self, asked_node: str) -> set[str]:
+        done = await self.patronictl(asked_node, "list", "--format", "json")
+        try:
+            return {member["Member"] for member in json.loads(done.stdout) if member["Role"] in _AWAITED}
         except (ValueError, KeyError) as error:
             raise ClusterError("patronictl lists no members") from error
-        if recorded != {self.facts["hosts"][name]["member"] for name in awaited}:
-            raise ClusterError("the DCS does not name the synchronous standbys yet")
 
 
 class RepmgrStack(SwitchableStack):
