@@ -36,9 +36,18 @@ def production(tmp_path):
         yield production
 
 
+def confirm_shared_archive(copy):
+    """The hosts share their archive through a bind mount, which `collect` cannot tell from a local directory."""
+    for host in (FIRST, *STANDBYS):
+        listed = copy / host / "etc/outlast/shared"
+        listed.parent.mkdir(parents=True, exist_ok=True)
+        listed.write_text("/var/lib/pgbackrest\n")
+
+
 def assessment_of(production):
     if saved := os.environ.get("REAL_ASSESSMENT"):
         return json.loads(Path(saved).read_text())
+    confirm_shared_archive(production.copy)
     arguments = ("assess", production.copy.name, "--rto", f"{RTO_S}s", "--budget", "70m")
     assessment = production.outlast.run(*arguments, timeout_s=4500).json
     RESULTS.mkdir(parents=True, exist_ok=True)

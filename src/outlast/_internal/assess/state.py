@@ -250,8 +250,9 @@ class AssessmentState:
         coverage = coverage_of(self.plan, fixed)
         if names := unaccepted_entries(coverage, self.plan.selection.accepted):
             return replace(remedy, verified=False, result=f"With this change, {joined(names)} never worked")
-        if steps := [duty.step for duty in open_duties(coverage) if duty.step]:
-            return replace(remedy, verified=False, result=f"With this change, {steps[0]} left a check undone")
+        if undone := next((duty for duty in open_duties(coverage) if duty.step), None):
+            gap = f'With this change, the check "{undone.duty}" stayed untested: {undone.reason}'
+            return replace(remedy, verified=False, result=gap)
         review = self.plan.place.review(fixed[0].experiment.spec)
         if review is None:
             review = self.plan.review
