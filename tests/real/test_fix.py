@@ -18,13 +18,6 @@ from judge.trial import run_trial
 RTO_S = 45
 TOLERANCE_S = 5
 COMMAND = re.compile(r"On ([\w.-]+(?:, [\w.-]+)*), run as root: (.+)", re.DOTALL)
-KILLED = FAILURES["debian"]["kill-manager"]
-ASSESSED = {
-    "primary-power-off": FAILURES["debian"]["power-off"],
-    "manager-kill": replace(
-        KILLED, steps=(replace(KILLED.steps[0], resets_host=True),)
-    ),  # the fix has a watchdog
-}
 
 pytestmark = [pytest.mark.xdist_group("fix"), pytest.mark.timeout(6300)]
 
@@ -55,6 +48,14 @@ def assessment_of(production):
     return assessment
 
 
+def failures_with(fix):
+    """Return the real failure for each test of the assessment. A watchdog resets a host whose Patroni is killed."""
+    killed = FAILURES["debian"]["kill-manager"]
+    if any("watchdog" in name for name in fix["settings"]):
+        killed = replace(killed, steps=(replace(killed.steps[0], resets_host=True),))
+    return {"primary-power-off": FAILURES["debian"]["power-off"], "manager-kill": killed}
+
+
 def commands_in(steps):
     commands = [(found[1].split(", "), found[2]) for step in steps if (found := COMMAND.search(step))]
     assert commands, f"no step has a command: {steps}"
@@ -78,7 +79,7 @@ def test_after_the_printed_steps_and_a_reboot_the_cluster_fails_over_as_predicte
 
     predicted = {tested["name"]: tested["outage_s"] for tested in assessment["tested_with_fix"]}
     outcomes = {}
-    for assessed_as, failure in ASSESSED.items():
+    for assessed_as, failure in failures_with(fix).items():
         cluster.restore()
         real = outcomes[assessed_as] = run_trial(cluster, failure)
         record(
