@@ -64,7 +64,7 @@ def with_weaker_settings(observations: Sequence[NodeObservation], standbys: int)
     """
     for of_node in _by_node(observations):
         if first := next((seen for seen in of_node if seen.role), None):
-            for weakness_in in (_weaker_fsync, _weaker_commit, _weaker_patroni):
+            for weakness_in in (_weaker_fsync, _weaker_commit, _weaker_request):
                 yield from _periods(of_node, partial(weakness_in, standbys, first))
 
 
@@ -106,7 +106,7 @@ def _weaker_commit(standbys: int, first: NodeObservation, seen: NodeObservation)
     return CommitWeakness(f"synchronous_commit was {seen.commit}", confirming, ("synchronous_commit", value))
 
 
-def _weaker_patroni(standbys: int, first: NodeObservation, seen: NodeObservation) -> CommitWeakness | None:
+def _weaker_request(standbys: int, first: NodeObservation, seen: NodeObservation) -> CommitWeakness | None:
     if seen.role != "primary":
         return None
     is_overridden = seen.has_altered_names and not first.has_altered_names
