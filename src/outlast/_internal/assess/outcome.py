@@ -31,8 +31,8 @@ class SyncLoss:
     """
 
     standbys: int
-    settings: frozenset[tuple[str, str]]
     was_restored: bool
+    settings: frozenset[tuple[str, str]] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)

@@ -160,6 +160,13 @@ def test_a_gap_must_end_soon_after_its_cause(others, standby_down, verdict):
     assert checked_with_a_gap([command(3), *others], standby_down, gap=range(5, 45)).verdict == verdict
 
 
+def test_a_weaker_setting_does_not_hide_a_doubtful_gap():
+    finding = checked_with_a_gap(
+        [command(3)], range(4, 10), gap=range(5, 45), durability="async", synced=False
+    )
+    assert [piece.details["level"] for piece in finding.evidence] == [2, 0]
+
+
 def test_a_restart_long_after_the_start_of_a_gap_does_not_excuse_it():
     assert checked_with_a_gap([command(3)], standby_down=(40,), gap=range(5, 45)).verdict == "fail"
 

@@ -54,7 +54,7 @@ def _read_sync_loss(check: CheckResult) -> SyncLoss | None:
         return None
     pairs = [pair for details in lost if isinstance(pair := details.get(SETTING), list)]
     settings = frozenset((str(name), str(value)) for name, value in pairs)
-    return SyncLoss(min(levels), settings, was_restored=all(details[RESTORED] for details in lost))
+    return SyncLoss(min(levels), all(details[RESTORED] for details in lost), settings)
 
 
 def list_loss_causes(check: CheckResult) -> list[str]:

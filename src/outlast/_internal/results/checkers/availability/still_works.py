@@ -64,6 +64,8 @@ class StillWorks:
                 *map(_lapse_evidence, lapses),
                 *map(_weakening_evidence, weakened),
             )
+            if not (lost or lapses) and all(lapse.setting for lapse in weakened):
+                evidence += _doubtful_gap(history, record)
             return Finding(
                 self.name,
                 Verdict.FAIL,
@@ -84,6 +86,18 @@ class StillWorks:
 def _is_covered(lapse: FeatureState, lost: Sequence[FeatureState]) -> bool:
     """Return whether a feature's final state is at least as bad as its lapse, which then adds nothing."""
     return any(state.name == lapse.name and state.level <= lapse.level for state in lost)
+
+
+def _doubtful_gap(history: History, record: FeatureRecord) -> tuple[Evidence, ...]:
+    """Return the evidence of a doubtful gap, so that the excuse for an intended setting does not cover it too."""
+    message = describe_doubtful_gap(history, record)
+    details: dict[str, JSON] = {
+        "feature": FeatureKind.SYNCHRONOUS.value,
+        ALREADY_BROKEN: False,
+        LEVEL: 0,
+        RESTORED: True,
+    }
+    return (Evidence(message, (), details),) if message else ()
 
 
 def _explained_gap(history: History, record: FeatureRecord) -> list[Evidence]:
