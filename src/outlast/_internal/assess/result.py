@@ -494,7 +494,8 @@ def _recommended(
         case.first.is_complete or is_tested(case) or bool(unaccepted_findings([case])) for case in after
     )
     if done < len(after) or not (problems or last.is_complete):
-        judged = f"Only {done} of the {len(after)} tests have" if done else "No test has"
+        verb = "has" if done == 1 else "have"
+        judged = f"Only {done} of the {len(after)} tests {verb}" if done else "No test has"
         problems.append(f"{judged} a verdict with this change")
     problems = problems or [attempt.result for attempt in attempts if attempt.proof is not Proof.VERIFIED][:1]
     return TriedRemedy(

@@ -172,6 +172,20 @@ async def test_a_fix_is_not_verified_while_a_login_never_works(assess, before, a
     assert [bool(remedy and remedy.verified) for remedy in remedies] == verified
 
 
+async def test_a_fix_is_not_verified_while_a_check_rests_on_a_guess(assess):
+    def script(drill, spec):
+        duties = [replace(works(duty), step=drill.name) for duty in (REJOINS, LOGIN, DATABASE)]
+        return Happening(lost=5 if spec.sync == "off" else 0, duties=duties)
+
+    guess = "{file: fstab, yours: no shared mount is listed, lab: the lab shares it, duty: rejoins, decisive: false}"
+    spec = load_cluster("patroni", ["profile=fast", "sync=off", f"differences=[{guess}]"])
+    fix = (await assess(ScriptedLabs(script), spec=spec)).recommendation
+    assert not fix.verified
+    assert fix.result.startswith(
+        'With this change, the check "rejoins" stayed untested: no shared mount is listed, and the lab shares it'
+    )
+
+
 @pytest.mark.parametrize("name", ["login-biling", "logn-billing", "login-billing:downtime"])
 async def test_a_mistyped_name_is_refused_before_any_run(assess, name):
     place = labs()
