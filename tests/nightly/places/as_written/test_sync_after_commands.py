@@ -20,6 +20,11 @@ sleep 2
 CLUSTER = f"$({CTL} list --format tsv | awk 'NR == 2 {{print $1}}')"
 SYNCHRONOUS = "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'"
 RESTART = f'set -e; {CTL} restart --force {CLUSTER} $(psql -Atc "{SYNCHRONOUS}")'
+NOT_STRICT = f"{CTL} edit-config --force --set synchronous_mode_strict=false"
+IN_THE_POOLER = """
+sed -i "/host=127.0.0.1/s/$/ connect_query='SET synchronous_commit=off'/" /etc/pgbouncer/pgbouncer.ini
+systemctl restart pgbouncer
+"""
 
 
 def lowered(alter, setting="synchronous_commit", value="local", reload_after_reset=True):
@@ -31,11 +36,28 @@ def lowered(alter, setting="synchronous_commit", value="local", reload_after_res
     """
 
 
+def judge_command(site, tmp_path, command, on="primary", user="postgres"):
+    """Run a command in a lab, and return the result of still_works."""
+    step = {"at": 1, "action": "command", "on": on, "params": {"user": user, "run": command}}
+    drill = {"workload": {"append": {"clients": 2, "rate": 5}}, "timeline": [step], "duration": 30}
+    (tmp_path / "runbook.json").write_text(json.dumps(drill))
+
+    done = outlast("drill", str(tmp_path / "runbook.json"), "--system", str(site), "--json", timeout_s=400)
+
+    checks = {check["name"]: check for check in done.json["checks"]}
+    assert checks["fault_effects"]["verdict"] == "pass", checks["fault_effects"]
+    return checks["still_works"]
+
+
+def edit_patroni_files(site, old, new):
+    for file in site.glob("db?/etc/patroni/patroni.yml"):
+        file.write_text(file.read_text().replace(old, new))
+
+
 @pytest.fixture
 def site(tmp_path):
     site = shutil.copytree(CHECKOUT / "examples/patroni-keepalived", tmp_path / "prod")
-    for file in site.glob("db?/etc/patroni/patroni.yml"):
-        file.write_text(file.read_text().replace("loop_wait: 10", "loop_wait: 2\n    synchronous_mode: true"))
+    edit_patroni_files(site, "loop_wait: 10", "loop_wait: 2\n    synchronous_mode: true")
     return site
 
 
@@ -62,13 +84,31 @@ def site(tmp_path):
     ],
 )
 def test_commits_must_wait_for_a_standby_throughout(site, tmp_path, command, verdict, summary):
-    step = {"at": 1, "action": "command", "on": "primary", "params": {"user": "postgres", "run": command}}
-    drill = {"workload": {"append": {"clients": 2, "rate": 5}}, "timeline": [step], "duration": 30}
-    (tmp_path / "runbook.json").write_text(json.dumps(drill))
+    finding = judge_command(site, tmp_path, command)
+    assert finding["verdict"] == verdict
+    assert summary in finding["summary"]
 
-    done = outlast("drill", str(tmp_path / "runbook.json"), "--system", str(site), "--json", timeout_s=400)
 
-    checks = {check["name"]: check for check in done.json["checks"]}
-    assert checks["fault_effects"]["verdict"] == "pass", checks["fault_effects"]
-    assert checks["still_works"]["verdict"] == verdict
-    assert summary in checks["still_works"]["summary"]
+@needs("ip", "haproxy", "keepalived", "pgbouncer")
+@pytest.mark.parametrize(
+    ("on", "user", "command", "summary"),
+    [
+        pytest.param("all", "root", IN_THE_POOLER, "was off in the clients' sessions", id="pooler"),
+        pytest.param(
+            "sync-standby", "postgres", lowered("SYSTEM"), "synchronous_commit was local on db", id="standby"
+        ),
+        pytest.param(
+            "sync-standby",
+            "postgres",
+            lowered("SYSTEM", "synchronous_standby_names", "''"),
+            "had overridden",
+            id="overridden-on-a-standby",
+        ),
+        pytest.param("primary", "postgres", NOT_STRICT, "synchronous_mode_strict was off", id="not-strict"),
+    ],
+)
+def test_a_weakness_counts_although_the_primary_still_waits(site, tmp_path, on, user, command, summary):
+    edit_patroni_files(site, "loop_wait: 2", "loop_wait: 2\n    synchronous_mode_strict: true")
+    finding = judge_command(site, tmp_path, command, on, user)
+    assert finding["verdict"] == "fail"
+    assert summary in finding["summary"]

@@ -8,6 +8,7 @@ from histories import Story, fault, s, seen, steady
 from outlast._internal.base.config import stored_drill
 from outlast._internal.drill.run.conclude import judge_again
 from outlast._internal.results.checkers.availability.still_works import StillWorks
+from outlast._internal.results.history.connections import ConnectionAttempt
 from outlast._internal.results.history.features import FeatureKind, FeatureRecord, FeatureState
 from outlast._internal.results.history.store import RunDocument, load_run, save_run
 
@@ -90,13 +91,13 @@ def test_a_command_must_not_turn_synchronous_replication_off_for_a_while(faults,
 @pytest.mark.parametrize(
     ("setting", "clause", "level"),
     [
-        ({"commit": "local"}, "synchronous_commit was local", 0),
-        ({"commit": "off"}, "synchronous_commit was off", 0),
-        ({"commit": "remote_write"}, "synchronous_commit was remote_write", 2),
+        ({"commit": "local"}, "synchronous_commit was local on n1", 0),
+        ({"commit": "off"}, "synchronous_commit was off on n1", 0),
+        ({"commit": "remote_write"}, "synchronous_commit was remote_write on n1", 2),
         ({"synced": False}, "fsync was off on n1", 2),
         (
             {"has_altered_names": True, "sync_standbys": 0},
-            "ALTER SYSTEM had overridden Patroni's synchronous_standby_names",
+            "ALTER SYSTEM had overridden Patroni's synchronous_standby_names on n1",
             0,
         ),
         ({"asked_standbys": 0}, "synchronous_mode was off", 0),
@@ -108,6 +109,65 @@ def test_no_restart_excuses_a_weaker_setting(setting, clause, level):
     assert finding.verdict == "fail"
     assert finding.summary.endswith(f"for 2.0 s once the command on n1 had begun: {clause}")
     assert finding.evidence[0].details["level"] == level
+
+
+def checked_throughout(faults, observations, sessions=()):
+    """Judge a run in which a new connection commits every second, with the given values of synchronous_commit."""
+    attempts = [
+        ConnectionAttempt(s(at), s(at), "committed", "", "", value) for at, value in enumerate(sessions)
+    ]
+    history = Story(steady(0, 10), faults=faults, observations=observations).history()
+    record = FeatureRecord((SYNC,), (SYNC,))
+    return StillWorks().check(replace(history, features=record, connections=tuple(attempts)), 0)
+
+
+def strict_cluster(node="", **from_5_s):
+    """Return the observations of a primary and a standby, one of which changes after 5 s."""
+    observations = []
+    for at in range(10):
+        primary = replace(seen(at, "n1", "primary", 1), durability="sync", sync_standbys=2)
+        for own in (primary, seen(at, "n2", "standby", 1)):
+            changes = from_5_s if own.node == node and at >= 5 else {}
+            observations.append(replace(own, **{"asked_standbys": 2, "is_strict": True} | changes))
+    return observations
+
+
+@pytest.mark.parametrize(
+    ("node", "setting", "clause"),
+    [
+        ("n2", {"commit": "off"}, "synchronous_commit was off on n2"),
+        ("n2", {"has_altered_names": True}, "synchronous_standby_names on n2"),
+        ("n1", {"has_altered_names": True}, "synchronous_standby_names on n1"),
+        ("n1", {"is_strict": False}, "synchronous_mode_strict was off"),
+    ],
+)
+def test_a_setting_counts_although_only_a_later_failure_would_show_it(node, setting, clause):
+    finding = checked_throughout([command(3)], strict_cluster(node, **setting))
+    assert finding.verdict == "fail"
+    assert finding.summary.startswith("sync was weakened until the end of the run, once the command on n1")
+    assert finding.summary.endswith(clause)
+
+
+def test_a_command_must_not_weaken_the_commits_through_a_pooler():
+    finding = checked_throughout([command(3)], strict_cluster(), ["on"] * 5 + ["off"] * 3 + ["on"])
+    assert finding.verdict == "fail"
+    assert finding.summary == (
+        "sync was weakened for 2.0 s once the command on n1 had begun: synchronous_commit was off in the clients' "
+        "sessions"
+    )
+
+
+def test_sessions_that_were_weaker_from_the_start_get_a_caution():
+    finding = checked_throughout([command(3)], strict_cluster(), ["local"] * 9)
+    assert finding.verdict == "pass"
+    assert "synchronous_commit was local in the clients' sessions, so a failure can lose" in finding.summary
+
+
+def test_sessions_that_only_follow_the_primary_add_nothing():
+    observations = strict_cluster("n1", commit="false")
+    finding = checked_throughout([command(3)], observations, ["on"] * 5 + ["off"] * 4)
+    assert finding.summary.endswith("synchronous_commit was off on n1")
+    assert len(finding.evidence) == 1
 
 
 def test_one_weakness_does_not_hide_another():

@@ -21,14 +21,24 @@ _UNDECIDED: Final = "No run has shown whether the earlier files do the same."
 
 
 class ChangeCase(FailureCase):
-    """The runs of one drill of a rehearsal. `settings` is the fix whose steps it runs, if any."""
+    """The runs of one drill of a rehearsal.
+
+    Args:
+        settings: The fix whose steps it runs, if any.
+        fixed: The cluster with that fix.
+    """
 
     def __init__(
-        self, experiment: Experiment, plan: RunnablePlan, trials: TrialIndex, settings: Settings | None = None
+        self,
+        experiment: Experiment,
+        plan: RunnablePlan,
+        trials: TrialIndex,
+        settings: Settings | None = None,
+        fixed: ClusterSpec | None = None,
     ) -> None:
         context = CaseContext(trials, settings=settings or {})
         super().__init__(experiment, plan.request.objectives, _refuse_fix, None, plan.selection, context)
-        self._assessed = plan.spec
+        self._assessed = fixed or plan.spec
 
     def excuse_for(self, kind: FindingKind, runs: Sequence[RunOutcome]) -> str:
         if not self.is_intended(kind, runs):
@@ -51,12 +61,12 @@ class ChangeCase(FailureCase):
 
     def _is_asked_for(self, loss: SyncLoss) -> bool:
         wanted = _sync_standbys(self._assessed)
-        stated = facts_of(self._assessed)["settings"]
-        if loss.standbys < wanted or any(
-            stated.get(f"postgresql.{name}") != value for name, value in loss.settings
-        ):
+        earlier = _sync_standbys(self.experiment.spec)
+        settings = facts_of(self._assessed)["settings"]
+        stated = {(dotted_name.partition(".")[2], value.lower()) for dotted_name, value in settings.items()}
+        if loss.standbys < min(wanted, earlier) or not loss.settings <= stated:
             return False
-        return bool(loss.settings) or wanted < _sync_standbys(self.experiment.spec)
+        return bool(loss.settings) or wanted < earlier
 
 
 class PowerOffCase(ChangeCase):

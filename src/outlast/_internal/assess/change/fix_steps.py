@@ -40,7 +40,8 @@ class FixStepsRehearsal:
         if case is None:
             return remedy
         for finding in case.findings():
-            if is_harmful(finding) and not finding.is_allowed:
+            is_intended = case.is_intended(finding.kind, case.first.showing(finding.kind))
+            if is_harmful(finding) and not (finding.is_allowed or is_intended):
                 result = f"{remedy.result}, but its steps for a running cluster failed. {describe_failure(finding)}"
                 return replace(remedy, verified=False, steps_rehearsed=False, result=result.removesuffix("."))
         return replace(remedy, steps_rehearsed=True) if case.first.is_complete else remedy
@@ -69,4 +70,4 @@ class FixStepsRehearsal:
             )
         except ConfigError, UnavailableError:
             return None
-        return ChangeCase(experiment, plan, self._trials, settings)
+        return ChangeCase(experiment, plan, self._trials, settings, fixed)

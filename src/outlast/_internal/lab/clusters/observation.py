@@ -46,7 +46,8 @@ OBSERVATIONS_MAX: Final = 1_000_000
 _EARLY_SHARE: Final = 0.95
 """The share of ``keep_s`` after which a sample is stored. Probes start on ticks, but their durations vary."""
 _STATE: Final = attrgetter(
-    "role", "timeline", "state", "durability", "synced", "commit", "sync_standbys", "asked_standbys"
+    *("role", "timeline", "state", "durability", "synced", "commit"),
+    *("sync_standbys", "asked_standbys", "has_altered_names", "is_strict"),
 )
 _STORE_TIMEOUT_S: Final = 20.0
 _NO_ANSWER: Final = (OSError, ClusterError, HostError)

@@ -39,11 +39,16 @@ SETUP: Final = (
     "DROP TABLE IF EXISTS outlast_connections",
     "CREATE TABLE outlast_connections (id bigint PRIMARY KEY)",
 )
-_INSERT: Final = b"INSERT INTO %s SELECT %d WHERE pg_try_advisory_xact_lock(1869968492, 1)"
+_INSERT: Final = (
+    b"INSERT INTO %s SELECT %d WHERE pg_try_advisory_xact_lock(1869968492, 1) "
+    b"RETURNING current_setting('synchronous_commit')"
+)
 """The statement that each connection attempt commits. It inserts a row only if it gets an advisory lock.
 
 A backend that waits for a synchronous standby keeps waiting after its client has disconnected. That backend holds
 the lock, so later attempts return at once instead of also waiting and using up the server's connection slots.
+
+It returns the session's synchronous_commit, because a pooler can set a value that the server's settings do not show.
 """
 _WITHOUT_TABLE: Final = b"SELECT txid_current()"
 """The statement that replaces the insert if the user's program has dropped the probe's table.
@@ -242,15 +247,20 @@ class _Probe:
             else:
                 self._close(attempt, session, "refused", text, sqlstate)
         elif result.command_tuples:
-            self._commit(attempt, session.host)
+            setting = (
+                result.get_value(0, 0) if result.ntuples and session.statement != _WITHOUT_TABLE else None
+            )
+            self._commit(attempt, session.host, (setting or b"").decode())
         else:
             self._close(attempt, session, "unanswered", "an earlier commit was still waiting")
 
-    def _commit(self, attempt: _Attempt, host: bytes) -> None:
+    def _commit(self, attempt: _Attempt, host: bytes, synchronous_commit: str) -> None:
         now = now_ns()
         for other in list(self._open):
             (self._fail if other.start_ns < attempt.start_ns else self._drop)(other)
-        self._record(ConnectionAttempt(attempt.start_ns, now, "committed"))
+        self._record(
+            ConnectionAttempt(attempt.start_ns, now, "committed", synchronous_commit=synchronous_commit)
+        )
         self._hosts.sort(key=lambda other: other != host)
         self._has_committed, self._due_ns = True, now + self._period_ns
 

@@ -21,6 +21,7 @@ class CommitSettings:
     synced: bool
     asked_standbys: int | None = None
     has_altered_names: bool = False
+    is_strict: bool = False
 
 
 class CommitSettingsWatch:

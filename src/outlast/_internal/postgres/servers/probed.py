@@ -262,6 +262,7 @@ def _observation(node: str, seen: views.ServerView, state: str, settings: Commit
         sync_standbys=standby_names(seen.standby_names).count if is_primary else None,
         asked_standbys=settings.asked_standbys,
         has_altered_names=settings.has_altered_names,
+        is_strict=settings.is_strict,
     )
 
 

@@ -27,6 +27,7 @@ class ConnectionAttempt(NamedTuple):
             defect in the probe itself.
         error: Why the attempt did not commit.
         sqlstate: The code of that error, or "" if the error had no code or the code was not recorded.
+        synchronous_commit: The value of that setting in the session that committed, or "" if it was not recorded.
     """
 
     start_ns: int
@@ -34,6 +35,7 @@ class ConnectionAttempt(NamedTuple):
     outcome: AttemptOutcome
     error: str = ""
     sqlstate: str = ""
+    synchronous_commit: str = ""
 
     def line(self) -> str:
         """Return the attempt as one JSON line for ``CONNECTIONS_FILE``."""

@@ -148,6 +148,7 @@ class NodeObservation:
         asked_standbys: The number of synchronous standbys that Patroni's dynamic configuration asks for, if it is
             known.
         has_altered_names: Whether ``synchronous_standby_names`` is known to come from ALTER SYSTEM.
+        is_strict: Whether Patroni's dynamic configuration is known to have ``synchronous_mode_strict``.
     """
 
     at_ns: int
@@ -165,6 +166,7 @@ class NodeObservation:
     sync_standbys: int | None = None
     asked_standbys: int | None = None
     has_altered_names: bool = False
+    is_strict: bool = False
 
 
 TOOL: Final = "tool"

@@ -50,17 +50,22 @@ class FollowingSettingsWatch(CommitSettingsWatch):
             self._loaded_at, self._loaded_commit = loaded_at, await self._commit_in_files()
             self._has_altered_names = (await self._text(_NAMES_FILE)).endswith("postgresql.auto.conf")
         commit = of_role or self._loaded_commit
-        return CommitSettings(commit, fsync != "off", _asked_standbys(dynamic or ""), self._has_altered_names)
+        standbys, is_strict = _asked_for(dynamic or "")
+        return CommitSettings(commit, fsync != "off", standbys, self._has_altered_names, is_strict)
 
 
 @lru_cache(maxsize=8)
-def _asked_standbys(dynamic_json: str) -> int | None:
-    """Return how many synchronous standbys Patroni's dynamic configuration asks for, or None if there is none."""
+def _asked_for(dynamic_json: str) -> tuple[int | None, bool]:
+    """Return how many synchronous standbys Patroni's dynamic configuration asks for, and whether it is strict.
+
+    The number is None if there is no such configuration.
+    """
     try:
         document = json.loads(dynamic_json)
     except ValueError:
-        return None
+        return None, False
     if not isinstance(document, dict):
-        return None
+        return None, False
     dynamic = PatroniDynamicConfig.of(document)
-    return max(dynamic.synchronous_node_count, 1) if dynamic.is_synchronous else 0
+    standbys = max(dynamic.synchronous_node_count, 1) if dynamic.is_synchronous else 0
+    return standbys, dynamic.is_strict

@@ -11,6 +11,7 @@ from outlast._internal.results.checkers.availability.sync_lapses import (
     SyncLapse,
     describe_doubtful_gap,
     describe_explained_gaps,
+    describe_weak_sessions,
     find_sync_lapses,
 )
 from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
@@ -77,7 +78,7 @@ class StillWorks:
             )
         if doubt := describe_doubtful_gap(history, record):
             return Finding(self.name, Verdict.UNKNOWN, doubt, limit=True, evidence=already_broken)
-        remarks = (*_explained_gap(history, record), *already_broken)
+        remarks = (*_cautions(history, record), *already_broken)
         clauses = [*_passing_clauses(record), *(piece.message for piece in remarks)]
         summary = "; ".join(clauses) or "there was no feature to compare"
         return Finding(self.name, Verdict.PASS, summary, value=True, limit=True, evidence=remarks)
@@ -100,14 +101,14 @@ def _doubtful_gap(history: History, record: FeatureRecord) -> tuple[Evidence, ..
     return (Evidence(message, (), details),) if message else ()
 
 
-def _explained_gap(history: History, record: FeatureRecord) -> list[Evidence]:
-    message = describe_explained_gaps(history, record)
+def _cautions(history: History, record: FeatureRecord) -> list[Evidence]:
+    messages = (describe_weak_sessions(history, record), describe_explained_gaps(history, record))
     details: dict[str, JSON] = {
         "feature": FeatureKind.SYNCHRONOUS.value,
         ALREADY_BROKEN: False,
         NOT_COUNTED: True,
     }
-    return [Evidence(message, (), details)] if message else []
+    return [Evidence(message, (), details) for message in messages if message]
 
 
 def _with_advice_of(weakened: Sequence[SyncLapse], lost: FeatureState) -> FeatureState:
@@ -166,7 +167,7 @@ def _cause(lost: Sequence[FeatureState], lapses: Sequence[FeatureState]) -> Caus
             f"The workload kept writing, but for a while the cluster was without {_names(missing)}."
         )
     if len(missing) < len(lapses):
-        sentences.append("For a while, commits were acknowledged with less protection than before.")
+        sentences.append("Commits were not always as well protected as at the start.")
     states = [*lost, *lapses]
     return Cause(
         rule=f"{states[0].kind}-lost",

@@ -17,8 +17,10 @@ from outlast._internal.results.checkers.availability.weakened_commits import (
     NO_NAMES,
     CommitWeakness,
     WeakPeriod,
+    client_sessions,
     lasts_to_the_end,
     with_fewer_standbys,
+    with_weaker_sessions,
     with_weaker_settings,
 )
 from outlast._internal.results.history.features import FeatureKind, FeatureRecord, FeatureState
@@ -60,11 +62,13 @@ def find_sync_lapses(history: History, record: FeatureRecord) -> list[SyncLapse]
         *_gaps_after_kills(history, observations),
         *_gaps_after_commands(history, observations, working.level),
     )
-    unresolved = {gap.weakness.setting for _, gap in gaps if lasts_to_the_end(gap, observations)} - {None}
+    with_sessions = [*observations, *client_sessions(history)]
+    unresolved = {gap.weakness.setting for _, gap in gaps if lasts_to_the_end(gap, with_sessions)} - {None}
     lapses: dict[tuple[str, str] | None, SyncLapse] = {}
     for fault, gap in sorted(gaps, key=lambda found: found[1].weakness.standbys):
         setting = gap.weakness.setting
-        lapses.setdefault(setting, SyncLapse(_lapse(working, fault, gap), setting, setting in unresolved))
+        state = _lapse(working, fault, gap, with_sessions)
+        lapses.setdefault(setting, SyncLapse(state, setting, setting in unresolved))
     if any(state.kind is FeatureKind.SYNCHRONOUS for state in record.lapses):
         lapses.pop(None, None)
     return list(lapses.values())
@@ -108,6 +112,18 @@ def describe_explained_gaps(history: History, record: FeatureRecord) -> str:
     )
 
 
+def describe_weak_sessions(history: History, record: FeatureRecord) -> str:
+    """Return a clause on the clients' weaker synchronous_commit in a run that has no lapse, or ""."""
+    working = _working_before(record)
+    period = next(with_weaker_sessions(history, working.level), None) if working else None
+    if period is None:
+        return ""
+    return (
+        f"{period.weakness.clause}, so a failure can lose commits. The primary does not have that value: look for "
+        "it in a pooler's settings, such as PgBouncer's connect_query, and in the connection string"
+    )
+
+
 def _gaps_in_run_of_commands(history: History, record: FeatureRecord) -> list[WeakPeriod]:
     working = _working_before(record)
     if not working or all(fault.fault != _COMMAND for fault in history.faults):
@@ -124,13 +140,17 @@ def _of_nodes(history: History) -> list[NodeObservation]:
     return sorted((seen for seen in history.observations if seen.source == "node"), key=attrgetter("at_ns"))
 
 
-def _lapse(working: FeatureState, fault: FaultRecord, gap: WeakPeriod) -> FeatureState:
+def _lapse(
+    working: FeatureState, fault: FaultRecord, gap: WeakPeriod, observations: Sequence[NodeObservation]
+) -> FeatureState:
     hosts = ", ".join(fault.targets)
     when, advice = f"after {fault.fault} on {hosts}", working.advice
     if fault.fault == _COMMAND:
         when = f"once {fault.params.get('title') or 'the command'} on {hosts} had begun"
         advice = _COMMAND_ADVICE
     length = f"for {gap.length_s:.1f} s" if gap.length_s >= 0.1 else "for a moment"
+    if lasts_to_the_end(gap, observations):
+        length = "until the end of the run,"
     detail = f"{length} {when}: {gap.weakness.clause}"
     return replace(working, level=gap.weakness.standbys, detail=detail, advice=advice)
 
@@ -158,7 +178,7 @@ def _gaps_after_commands(
     commands = [fault for fault in history.faults if fault.fault == _COMMAND]
     if not commands:
         return
-    gaps = list(with_weaker_settings(observations, standbys))
+    gaps = [*with_weaker_settings(observations, standbys), *with_weaker_sessions(history, standbys)]
     for period in with_fewer_standbys(observations, standbys):
         gap = _unexplained(history, observations, period, _REACTION_NS)
         if gap.length_s:

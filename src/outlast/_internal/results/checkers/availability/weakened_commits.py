@@ -10,9 +10,11 @@ from typing import Final, NamedTuple
 
 from outlast._internal.base.clock import seconds_between
 from outlast._internal.base.wording import plural
-from outlast._internal.results.history.history import NodeObservation
+from outlast._internal.results.history.history import History, NodeObservation
 
-_COMMIT_STRENGTH: Final = {"off": 0, "false": 0, "no": 0, "0": 0, "local": 0, "remote_write": 1}
+_CLIENTS: Final = "clients"
+_OFF: Final = ("off", "false", "no", "0")
+_COMMIT_STRENGTH: Final = {**dict.fromkeys(_OFF, 0), "local": 0, "remote_write": 1}
 _FLUSHED: Final = 2
 """The strength of the other values of synchronous_commit, with which a commit waits for a standby's disk."""
 
@@ -22,7 +24,7 @@ class CommitWeakness(NamedTuple):
 
     Attributes:
         standbys: How many standbys still confirmed each commit.
-        setting: The name and the value of the parameter of PostgreSQL that weakened them, if one did.
+        setting: The name and the value of the setting that weakened them, if one did.
     """
 
     clause: str
@@ -64,8 +66,39 @@ def with_weaker_settings(observations: Sequence[NodeObservation], standbys: int)
     """
     for of_node in _by_node(observations):
         if first := next((seen for seen in of_node if seen.role), None):
-            for weakness_in in (_weaker_fsync, _weaker_commit, _weaker_request):
+            for weakness_in in (
+                _weaker_fsync,
+                _weaker_commit,
+                _overridden_names,
+                _weaker_request,
+                _no_longer_strict,
+            ):
                 yield from _periods(of_node, partial(weakness_in, standbys, first))
+
+
+def client_sessions(history: History) -> list[NodeObservation]:
+    """Return the synchronous_commit of each new connection that committed, as if the clients were one more node."""
+    return [
+        NodeObservation(
+            attempt.end_ns, _CLIENTS, _CLIENTS, "primary", 0, 0, commit=attempt.synchronous_commit
+        )
+        for attempt in history.connections
+        if attempt.synchronous_commit
+    ]
+
+
+def with_weaker_sessions(history: History, standbys: int) -> Iterator[WeakPeriod]:
+    """Yield the periods in which new connections had a weaker synchronous_commit, and no primary's settings show it.
+
+    A pooler or the connection string can set such a value.
+    """
+    primaries = [seen for seen in history.observations if seen.source == "node" and seen.role == "primary"]
+    if not primaries:
+        return
+    on_primaries = {_commit_value(seen.commit) for seen in primaries}
+    for period in _periods(client_sessions(history), partial(_weaker_commit, standbys, primaries[0])):
+        if period.seen[0].commit not in on_primaries:
+            yield period
 
 
 def _by_node(observations: Sequence[NodeObservation]) -> Iterator[list[NodeObservation]]:
@@ -98,23 +131,42 @@ def _weaker_fsync(standbys: int, first: NodeObservation, seen: NodeObservation) 
 
 
 def _weaker_commit(standbys: int, first: NodeObservation, seen: NodeObservation) -> CommitWeakness | None:
+    """A standby's value counts too, since it applies as soon as that standby is promoted."""
     strength = _COMMIT_STRENGTH.get(seen.commit, _FLUSHED)
-    if seen.role != "primary" or strength >= _COMMIT_STRENGTH.get(first.commit, _FLUSHED):
+    if not seen.role or strength >= _COMMIT_STRENGTH.get(first.commit, _FLUSHED):
         return None
     confirming = standbys if strength else 0
-    value = "off" if seen.durability == "off" else seen.commit
-    return CommitWeakness(f"synchronous_commit was {seen.commit}", confirming, ("synchronous_commit", value))
+    value = _commit_value(seen.commit)
+    place = "in the clients' sessions" if seen.source == _CLIENTS else f"on {seen.node}"
+    return CommitWeakness(
+        f"synchronous_commit was {value} {place}", confirming, ("synchronous_commit", value)
+    )
+
+
+def _commit_value(text: str) -> str:
+    return "off" if text in _OFF else text
+
+
+def _overridden_names(standbys: int, first: NodeObservation, seen: NodeObservation) -> CommitWeakness | None:
+    """Patroni does not remove such a value, not even when it promotes a standby."""
+    if not (first.asked_standbys and seen.has_altered_names) or first.has_altered_names:
+        return None
+    clause = f"ALTER SYSTEM had overridden Patroni's synchronous_standby_names on {seen.node}"
+    return CommitWeakness(clause, min(seen.sync_standbys or 0, standbys))
 
 
 def _weaker_request(standbys: int, first: NodeObservation, seen: NodeObservation) -> CommitWeakness | None:
-    if seen.role != "primary":
-        return None
-    is_overridden = seen.has_altered_names and not first.has_altered_names
-    if first.asked_standbys and is_overridden and (named := seen.sync_standbys or 0) < standbys:
-        return CommitWeakness("ALTER SYSTEM had overridden Patroni's synchronous_standby_names", named)
     asked = seen.asked_standbys
-    if asked is not None and asked < min(first.asked_standbys or 0, standbys):
+    if seen.role == "primary" and asked is not None and asked < min(first.asked_standbys or 0, standbys):
         return CommitWeakness(
             f"synchronous_node_count was {asked}" if asked else "synchronous_mode was off", asked
+        )
+    return None
+
+
+def _no_longer_strict(standbys: int, first: NodeObservation, seen: NodeObservation) -> CommitWeakness | None:
+    if seen.role == "primary" and seen.asked_standbys and first.is_strict and not seen.is_strict:
+        return CommitWeakness(
+            "synchronous_mode_strict was off", standbys, ("synchronous_mode_strict", "false")
         )
     return None
