@@ -78,8 +78,9 @@ def test_a_new_archive_command_that_fails_stops_the_rollout(tmp_path):
             "ask for synchronous_commit = remote_write",
         ),
         ("\n  parameters:\n", "\n  parameters:\n    fsync: 'off'\n", "ask for fsync = off"),
+        ("mode_strict: true", "mode_strict: false", "ask for synchronous_mode_strict = false"),
     ],
-    ids=["off", "remote_write", "fsync"],
+    ids=["off", "remote_write", "fsync", "not-strict"],
 )
 def test_commits_can_be_weakened_on_purpose_and_restored(tmp_path, old_text, new_text, excuse):
     new = sound_cluster("patroni", tmp_path)
@@ -88,17 +89,4 @@ def test_commits_can_be_weakened_on_purpose_and_restored(tmp_path, old_text, new
     assessment = outlast.assess(str(new), from_=str(old), rto="60s", only="rollout")
     assert assessment.selected_verdict == "pass", assessment.reasons
     assert assessment.findings[0].excuse.startswith(f"The new files {excuse}")
-    assert {step.state for step in assessment.rollout.way_back} == {"worked"}, assessment.rollout.no_way_back
-
-
-@needs("haproxy", "keepalived", "pgbouncer")
-def test_strict_mode_can_be_turned_off_on_purpose(tmp_path):
-    new = sound_cluster("patroni", tmp_path)
-    old = shutil.copytree(new, tmp_path / "today")
-    change(
-        old, (PATRONI, "synchronous_mode: true", "synchronous_mode: true\n    synchronous_mode_strict: true")
-    )
-    assessment = outlast.assess(str(new), from_=str(old), rto="60s", only="rollout")
-    assert assessment.selected_verdict == "pass", assessment.reasons
-    assert assessment.findings[0].excuse.startswith("The new files ask for synchronous_mode_strict = false")
     assert {step.state for step in assessment.rollout.way_back} == {"worked"}, assessment.rollout.no_way_back
