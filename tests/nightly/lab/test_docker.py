@@ -123,6 +123,19 @@ def test_the_docker_runtime_is_refused_without_a_daemon(monkeypatch: pytest.Monk
     assert list(labs_folder().iterdir()) == []
 
 
+def running_containers() -> list:
+    return ask_now("containers", lambda daemon: daemon.containers(filters={"status": ["running"]}))
+
+
+def assert_containers_stop(before: object) -> None:
+    try:
+        until(lambda: not running_containers(), "containers to end", 20)
+    finally:
+        down = outlast("down", "--all", "--json")
+    assert down.json["residue"] == []
+    assert at_the_daemon() == before
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("seconds", [2, 6, 12])
 def test_containers_stop_when_outlast_is_killed(seconds: int) -> None:
@@ -135,14 +148,22 @@ def test_containers_stop_when_outlast_is_killed(seconds: int) -> None:
         tool.wait(seconds)
     os.killpg(tool.pid, signal.SIGKILL)
     tool.wait()
-    running = {"status": ["running"]}
-    until(
-        lambda: not ask_now("containers", lambda daemon: daemon.containers(filters=running)),
-        "containers to end",
-        20,
+    assert_containers_stop(before)
+
+
+@pytest.mark.parametrize("containers", [1, 2])
+def test_containers_stop_when_outlast_is_killed_while_they_start(containers: int) -> None:
+    need_daemon()
+    before = at_the_daemon()
+    tool = subprocess.Popen(
+        command("drill", "primary-power-off", "--runtime", "docker"), start_new_session=True
     )
-    assert outlast("down", "--all", "--json").json["residue"] == []
-    assert at_the_daemon() == before
+    try:
+        until(lambda: len(running_containers()) >= containers, "the first containers", 60)
+    finally:
+        os.killpg(tool.pid, signal.SIGKILL)
+        tool.wait()
+    assert_containers_stop(before)
 
 
 @pytest.mark.slow

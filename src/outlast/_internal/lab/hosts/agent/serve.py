@@ -281,7 +281,7 @@ def detach(keep: Sequence[int]) -> list[int]:
     Returns the descriptors in ``keep``, renumbered from 3.
     """
     signal.set_wakeup_fd(-1)
-    for number in (signal.SIGCHLD, signal.SIGINT, signal.SIGTERM):
+    for number in (signal.SIGALRM, signal.SIGCHLD, signal.SIGINT, signal.SIGTERM):
         signal.signal(number, signal.SIG_DFL)
     safe = [_move_up(fd, 3 + len(keep)) for fd in keep]
     kept = [3 + place for place in range(len(keep))]

@@ -16,6 +16,7 @@ from outlast._internal.lab.hosts.agent.request_client import ask as ask_agent
 from outlast._internal.lab.hosts.disks import LoopDisk
 from outlast._internal.lab.hosts.docker import container
 from outlast._internal.lab.hosts.docker.container import ContainerPlan
+from outlast._internal.lab.hosts.docker.process_one import starting
 
 
 class ContainerDisk(LoopDisk):
@@ -40,15 +41,17 @@ class DockerHost(AgentHost):
         disk = ContainerDisk(self.lab_folder, self.name)
         return disk if disk.exists else None
 
-    async def power_on(self) -> None:
-        """Start the container, tie its lifetime to the lab's, and apply the active network rules to it.
+    async def start_container(self) -> None:
+        """Start the container and tie its lifetime to the lab's. It is recreated if it has been removed."""
+        with starting(self.folder):
+            await container.start(self.plan)
+            await ask_agent(self.lab_folder / INIT_SOCKET, {"op": "tie", "host": self.name})
 
-        The container is recreated if it has been removed.
-        """
-        await container.start(self.plan)
+    async def power_on(self) -> None:
+        """Start the container, and apply the active network rules to it."""
+        await self.start_container()
         if self.disk is not None:
             self.disk.renew_pace()  # reapply the I/O limits, because each start creates a new control group
-        await ask_agent(self.lab_folder / INIT_SOCKET, {"op": "tie", "host": self.name})
         wired: Message = {"op": "attach", "host": self.name, "address": self.address}
         await ask_agent(self.lab_folder / WIRES_SOCKET, wired)
         self._is_on = True

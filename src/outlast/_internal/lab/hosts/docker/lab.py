@@ -25,7 +25,7 @@ from outlast._internal.lab.hosts.docker.daemon import address, ask, choose, requ
 from outlast._internal.lab.hosts.docker.health import PUBLISHED
 from outlast._internal.lab.hosts.docker.host import DockerHost
 from outlast._internal.lab.hosts.docker.image import image_id, machine_image
-from outlast._internal.lab.hosts.docker.process_one import LAB, hold
+from outlast._internal.lab.hosts.docker.process_one import LAB, hold, starting
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -230,16 +230,17 @@ class DockerLab(AgentLab[DockerHost]):
         """
         host = self._host(name, address, is_on=False)
         host.folder.mkdir(parents=True, exist_ok=True, mode=0o700)
-        await container.start(host.plan)
+        await host.start_container()
 
     async def _launch(self) -> None:
         """Create the network and start the lab's own container, which takes the highest free address."""
         last = await network.join(self.folder, self._made_from["network"], self.subnet)
         own = self._plan(self.name, last, self.folder, role=LAB)
-        await container.start(own)
-        # This connection keeps the lab's container alive. Detached from its socket object, the descriptor
-        # stays open until ``destroy`` closes it or this process exits.
-        self._line = hold(self.folder / INIT_SOCKET).detach()
+        with starting(self.folder):
+            await container.start(own)
+            # This connection keeps the lab's container alive. Detached from its socket object, the descriptor
+            # stays open until ``destroy`` closes it or this process exits.
+            self._line = hold(self.folder / INIT_SOCKET).detach()
         for other in (WIRES_SOCKET, GATE_SOCKET):
             await self._wait_for_socket(other)
         (self.folder / STARTED).touch()

@@ -9,14 +9,19 @@ A "line" is an open connection to a container's agent. A container exits when it
 the process at the other end has died. The lab's container holds a line to each host, so the hosts stop together with
 the lab's container. The Outlast process that created the lab holds a line to the lab's container. That process can
 send ``release`` to let the lab keep running without the line.
+
+A container has no line while it starts. During that time, the process that starts it locks a marker file instead.
 """
 
 from __future__ import annotations
 
+import contextlib
+import fcntl
 import os
 import signal
 import socket
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
@@ -31,6 +36,8 @@ from outlast._internal.lab.hosts.docker import interpreter
 
 LAB: Final = "lab"
 _ANSWER_TIMEOUT_S: Final = 15.0
+_STARTING: Final = "starting"
+_MARKER_EVERY_S: Final = 1.0
 
 
 class ContainerAgent(HostAgent):
@@ -54,6 +61,7 @@ class ContainerAgent(HostAgent):
 
     def _hold(self, _message: messages.Message, _fds: list[int], caller: socket.socket) -> messages.Message:
         self._holder = caller
+        signal.setitimer(signal.ITIMER_REAL, 0)  # the line now replaces the marker of ``starting``
         return {}
 
     def _let_go(
@@ -65,9 +73,10 @@ class ContainerAgent(HostAgent):
     def _tie(self, message: messages.Message, _fds: list[int], _caller: socket.socket) -> messages.Message:
         """Hold a connection to the agent of one of this lab's hosts, so that the host stops when the lab does."""
         name = str(message["host"])
-        if (old := self._lines.pop(name, None)) is not None:
-            old.close()
+        old = self._lines.get(name)
         self._lines[name] = hold(self.folder / "hosts" / name / INIT_SOCKET)
+        if old is not None:  # only now, or a host that is still running would exit
+            old.close()
         return {}
 
 
@@ -79,9 +88,34 @@ def hold(agent: Path) -> socket.socket:
     return line
 
 
+@contextlib.contextmanager
+def starting(folder: Path) -> Iterator[None]:
+    """Start a container and give it its line in this block. It exits if the block fails or this process dies."""
+    marker = folder / _STARTING
+    with marker.open("w") as file:
+        fcntl.flock(file, fcntl.LOCK_SH)
+        yield
+        marker.unlink(missing_ok=True)
+
+
+def _exit_if_abandoned(folder: Path) -> None:
+    """Exit if the block of ``starting`` has ended early. While it is running, look again after a while."""
+    try:
+        with (folder / _STARTING).open() as file:
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except FileNotFoundError:
+        return
+    except BlockingIOError:
+        signal.setitimer(signal.ITIMER_REAL, _MARKER_EVERY_S)
+        return
+    os._exit(0)
+
+
 def main(folder: Path, address: str, *, is_lab: bool) -> None:
     """Serve until killed."""
     signal.signal(signal.SIGTERM, lambda _number, _frame: os._exit(0))
+    signal.signal(signal.SIGALRM, lambda _number, _frame: _exit_if_abandoned(folder))
+    _exit_if_abandoned(folder)
     os.chdir(folder)
     if interpreter.is_mounted():
         accounts.edit_in_place()
