@@ -173,7 +173,7 @@ def test_a_daemon_restart_during_a_drill_is_reported_and_leaves_nothing(tmp_path
     told = tmp_path / "stderr"
     with told.open("w") as stderr:
         tool = subprocess.Popen(command("drill", "primary-power-off", "--runtime", "docker"), stderr=stderr)
-    until(lambda: "load for" in told.read_text(), "the load", 60)
+    until(lambda: "running the workload" in told.read_text(), "the workload", 60)
     restart_daemon()
     assert tool.wait(scaled(120)) not in (0, 1), "a cluster that was taken away is no verdict"
     assert "from outside" in told.read_text()
