@@ -4,6 +4,7 @@ import json
 import shutil
 
 import pytest
+from changed_files import sound_cluster
 from checkout import CHECKOUT
 from program import outlast
 from skips import needs
@@ -21,6 +22,15 @@ CLUSTER = f"$({CTL} list --format tsv | awk 'NR == 2 {{print $1}}')"
 SYNCHRONOUS = "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'"
 RESTART = f'set -e; {CTL} restart --force {CLUSTER} $(psql -Atc "{SYNCHRONOUS}")'
 NOT_STRICT = f"{CTL} edit-config --force --set synchronous_mode_strict=false"
+UNLOADED = 'psql -c "ALTER SYSTEM SET fsync = off"'
+WITHOUT_NAMES = """psql -c "ALTER SYSTEM SET synchronous_standby_names = ''" -c "SELECT pg_reload_conf()" """
+CONFIRMED_BY_A_COPY = """
+copy="$(pg_config --bindir)/pg_receivewal"
+timeout 8 "$copy" -d "host=db1 user=repmgr application_name=copy" --synchronous -D "$(mktemp -d)" &
+psql -c "ALTER SYSTEM SET synchronous_standby_names = 'FIRST 1 (copy, db2, db3)'" -c "SELECT pg_reload_conf()"
+sleep 6
+psql -c "ALTER SYSTEM RESET synchronous_standby_names" -c "SELECT pg_reload_conf()"
+"""
 IN_THE_POOLER = """
 sed -i "/host=127.0.0.1/s/$/ connect_query='SET synchronous_commit=off'/" /etc/pgbouncer/pgbouncer.ini
 systemctl restart pgbouncer
@@ -104,6 +114,16 @@ def test_commits_must_wait_for_a_standby_throughout(site, tmp_path, command, ver
             "had overridden",
             id="overridden-on-a-standby",
         ),
+        pytest.param(
+            "sync-standby",
+            "root",
+            IN_THE_POOLER,
+            "the pooler sets synchronous_commit = off on db",
+            id="spare-pooler",
+        ),
+        pytest.param(
+            "primary", "postgres", UNLOADED, "had fsync = 'off', which the next reload", id="unloaded"
+        ),
         pytest.param("primary", "postgres", NOT_STRICT, "synchronous_mode_strict was off", id="not-strict"),
     ],
 )
@@ -111,4 +131,19 @@ def test_a_weakness_counts_although_the_primary_still_waits(site, tmp_path, on, 
     edit_patroni_files(site, "loop_wait: 2", "loop_wait: 2\n    synchronous_mode_strict: true")
     finding = judge_command(site, tmp_path, command, on, user)
     assert finding["verdict"] == "fail"
+    assert summary in finding["summary"]
+
+
+@needs("ip", "repmgr", "pgbouncer")
+@pytest.mark.parametrize(
+    ("on", "command", "verdict", "summary"),
+    [
+        pytest.param("db2", WITHOUT_NAMES, "fail", "was empty on the standby db2", id="standby"),
+        pytest.param("primary", CONFIRMED_BY_A_COPY, "fail", "such as pg_receivewal", id="wal-copy"),
+        pytest.param("all", 'psql -c "SELECT pg_reload_conf()"', "pass", "still working", id="reload"),
+    ],
+)
+def test_names_that_no_manager_maintains_must_stay_as_safe(tmp_path, on, command, verdict, summary):
+    finding = judge_command(sound_cluster("repmgr", tmp_path), tmp_path, command, on)
+    assert finding["verdict"] == verdict
     assert summary in finding["summary"]

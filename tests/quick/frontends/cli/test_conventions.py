@@ -123,7 +123,8 @@ def test_output_options_may_follow_the_command(capsys: pytest.CaptureFixture[str
     assert run(["status", "--lab", "nosuch", "-q", "--log-format", "json"]) == 64
     assert json.loads(capsys.readouterr().err.splitlines()[0])["level"] == "error"
     assert run(["status", "--lab", "nosuch", "-v"]) == 64
-    assert "Traceback" in capsys.readouterr().err
+    assert MANNER.verbose
+    assert "Traceback" not in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("name", ["drill", "suite", "chaos", "soak"])

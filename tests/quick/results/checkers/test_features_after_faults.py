@@ -138,6 +138,8 @@ def strict_cluster(node="", **from_5_s):
         ("n2", {"commit": "off"}, "synchronous_commit was off on n2"),
         ("n2", {"has_altered_names": True}, "synchronous_standby_names on n2"),
         ("n1", {"has_altered_names": True}, "synchronous_standby_names on n1"),
+        ("n1", {"other_confirmers": 1}, "such as pg_receivewal, could confirm the commits"),
+        ("n2", {"unloaded": "fsync = 'off'"}, "n2 had fsync = 'off', which the next reload would apply"),
         ("n1", {"is_strict": False}, "synchronous_mode_strict was off"),
     ],
 )
@@ -146,6 +148,26 @@ def test_a_setting_counts_although_only_a_later_failure_would_show_it(node, sett
     assert finding.verdict == "fail"
     assert finding.summary.startswith("sync was weakened until the end of the run, once the command on n1")
     assert finding.summary.endswith(clause)
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "verdict"),
+    [(2, 0, "fail"), (2, 1, "fail"), (2, 2, "pass"), (0, 0, "pass"), (None, 0, "pass")],
+)
+def test_a_standby_must_keep_the_names_that_it_would_use_as_the_primary(before, after, verdict):
+    observations = [
+        replace(own, sync_standbys=before if own.at_ns < s(5) else after) if own.node == "n2" else own
+        for own in strict_cluster()
+    ]
+    assert checked_throughout([command(3)], observations).verdict == verdict
+
+
+def test_an_edit_that_is_unloaded_only_for_a_while_does_not_count():
+    assert checked_with_a_gap([command(3)], unloaded="fsync = 'off'").verdict == "pass"
+
+
+def test_another_client_may_confirm_commits_in_addition_to_the_standbys():
+    assert checked_with_a_gap([command(3)], other_confirmers=1, sync_standbys=3).verdict == "pass"
 
 
 def test_a_command_must_not_weaken_the_commits_through_a_pooler():

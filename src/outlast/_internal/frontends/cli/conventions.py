@@ -99,7 +99,11 @@ def verbosity_options(*, hidden: bool) -> list[click.Parameter]:
     option = partial(click.Option, callback=take, expose_value=False, hidden=hidden)
     formats = click.Choice(["text", "json"])
     return [
-        option(["-v", "--verbose"], is_flag=True, help="Show where an error comes from."),
+        option(
+            ["-v", "--verbose"],
+            is_flag=True,
+            help="Print full reports, and where an unexpected error comes from.",
+        ),
         option(["-q", "--quiet"], is_flag=True, help="Print results and errors only, no progress."),
         option(
             ["--log-format", "stderr_as_json"],

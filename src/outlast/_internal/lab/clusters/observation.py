@@ -47,7 +47,7 @@ _EARLY_SHARE: Final = 0.95
 """The share of ``keep_s`` after which a sample is stored. Probes start on ticks, but their durations vary."""
 _STATE: Final = attrgetter(
     *("role", "timeline", "state", "durability", "synced", "commit"),
-    *("sync_standbys", "asked_standbys", "has_altered_names", "is_strict"),
+    *("sync_standbys", "asked_standbys", "has_altered_names", "is_strict", "other_confirmers", "unloaded"),
 )
 _STORE_TIMEOUT_S: Final = 20.0
 _NO_ANSWER: Final = (OSError, ClusterError, HostError)

@@ -15,13 +15,20 @@ TIMEOUT_S: Final = 1.0
 
 @dataclass(frozen=True, slots=True)
 class CommitSettings:
-    """The fields of ``NodeObservation`` with the same names."""
+    """The fields of ``NodeObservation`` with the same names.
+
+    Attributes:
+        has_fixed_names: Whether the server is known to keep its synchronous_standby_names when it is promoted.
+    """
 
     commit: str
     synced: bool
     asked_standbys: int | None = None
     has_altered_names: bool = False
     is_strict: bool = False
+    other_confirmers: int = 0
+    unloaded: str = ""
+    has_fixed_names: bool = False
 
 
 class CommitSettingsWatch:

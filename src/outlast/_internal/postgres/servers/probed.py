@@ -248,6 +248,7 @@ async def _sample(
 
 def _observation(node: str, seen: views.ServerView, state: str, settings: CommitSettings) -> NodeObservation:
     is_primary = not seen.in_recovery
+    uses_names = is_primary or settings.has_fixed_names
     return NodeObservation(
         now_ns(),
         node,
@@ -259,10 +260,12 @@ def _observation(node: str, seen: views.ServerView, state: str, settings: Commit
         durability(settings.commit, seen.standby_names) if is_primary else "",
         synced=settings.synced,
         commit=settings.commit.lower(),
-        sync_standbys=standby_names(seen.standby_names).count if is_primary else None,
+        sync_standbys=standby_names(seen.standby_names).count if uses_names else None,
         asked_standbys=settings.asked_standbys,
         has_altered_names=settings.has_altered_names,
         is_strict=settings.is_strict,
+        other_confirmers=settings.other_confirmers,
+        unloaded=settings.unloaded,
     )
 
 

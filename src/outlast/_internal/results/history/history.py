@@ -145,10 +145,13 @@ class NodeObservation:
             only in memory.
         commit: The clients' ``synchronous_commit`` on a server, or "" if it is the default or unknown.
         sync_standbys: The number of standbys that a primary's ``synchronous_standby_names`` demands, if it is known.
+            A standby has one only if no manager would replace it on promotion.
         asked_standbys: The number of synchronous standbys that Patroni's dynamic configuration asks for, if it is
             known.
         has_altered_names: Whether ``synchronous_standby_names`` is known to come from ALTER SYSTEM.
         is_strict: Whether Patroni's dynamic configuration is known to have ``synchronous_mode_strict``.
+        other_confirmers: How many replication clients that are not standbys can confirm a primary's commits.
+        unloaded: The settings in the server's files that would weaken its commits after a reload, or "".
     """
 
     at_ns: int
@@ -167,6 +170,8 @@ class NodeObservation:
     asked_standbys: int | None = None
     has_altered_names: bool = False
     is_strict: bool = False
+    other_confirmers: int = 0
+    unloaded: str = ""
 
 
 TOOL: Final = "tool"

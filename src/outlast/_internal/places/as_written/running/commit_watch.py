@@ -3,38 +3,60 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
+from dataclasses import replace
 from functools import lru_cache
-from typing import Final
+from typing import Any, Final
 
 from psycopg import sql
 
 from outlast._internal.base.clock import now_ns
 from outlast._internal.base.units import NS_PER_S
+from outlast._internal.deployment.formats.conf_units import as_boolean
+from outlast._internal.deployment.formats.standby_names import standby_names
 from outlast._internal.deployment.model.patroni_dynamic import PatroniDynamicConfig
 from outlast._internal.postgres.servers import views
 from outlast._internal.postgres.servers.commit_watch import TIMEOUT_S, CommitSettings, CommitSettingsWatch
 from outlast._internal.postgres.servers.commits import ROLE_COMMIT
+from outlast._internal.postgres.servers.wal_consumers import SENDERS
+from outlast._internal.results.checkers.availability.weakened_commits import commit_strength
 
 _EVERY_NS: Final = NS_PER_S // 5
+_COSTLY_EVERY_NS: Final = NS_PER_S
+"""How often the files and the replication clients are read."""
 # Patroni saves its dynamic configuration in the data directory once it has applied it.
 _SETTINGS: Final = sql.SQL("""
 SELECT ({of_role}), pg_conf_load_time()::text, current_setting('fsync'),
        pg_read_file('patroni.dynamic.json', 0, 1000000, true)
 """)
-_NAMES_FILE: Final = "SELECT sourcefile FROM pg_settings WHERE name = 'synchronous_standby_names'"
+_OTHER_CONFIRMERS: Final = f"""
+SELECT count(*) FROM {SENDERS} AS senders WHERE sync_state IN ('sync', 'quorum') AND kind IN ('archiver', 'logical')
+"""
+_NAMES: Final = "synchronous_standby_names"
+_LOADED_NAMES: Final = f"SELECT setting, sourcefile FROM pg_settings WHERE name = '{_NAMES}'"
+_IN_FILES: Final = f"""
+SELECT DISTINCT ON (lower(name)) lower(name), setting, sourcefile FROM pg_file_settings
+WHERE lower(name) IN ('fsync', 'synchronous_commit', '{_NAMES}') ORDER BY lower(name), seqno DESC
+"""
+_ALTERED: Final = "postgresql.auto.conf"
 
 
 class FollowingSettingsWatch(CommitSettingsWatch):
     """Reads the settings five times a second, over a superuser's connection. `user` and `database` are the clients'."""
 
-    def __init__(self, connection: views.Connection, user: str, database: str) -> None:
+    def __init__(self, connection: views.Connection, user: str, database: str, manager: str) -> None:
         super().__init__(connection)
         of_role = ROLE_COMMIT.format(user=user, database=database)
         self._query = _SETTINGS.format(of_role=of_role).as_string(connection)
+        self._has_keeper = manager == "pg_auto_failover"
         self._read_ns = 0
         self._loaded_at = ""
         self._loaded_commit = ""
+        self._loaded_standbys = 0
         self._has_altered_names = False
+        self._costly_read_ns = 0
+        self._unloaded = ""
+        self._other_confirmers = 0
 
     async def current(self) -> CommitSettings:
         if self._settings is None or now_ns() - self._read_ns >= _EVERY_NS:
@@ -43,15 +65,52 @@ class FollowingSettingsWatch(CommitSettingsWatch):
         return self._settings
 
     async def _read(self) -> CommitSettings:
-        ((of_role, loaded_at, fsync, dynamic),) = await views.fetch_within(
-            self._connection, self._query, TIMEOUT_S
-        )
-        if loaded_at != self._loaded_at:  # an edit of the files counts only once the server has loaded it
-            self._loaded_at, self._loaded_commit = loaded_at, await self._commit_in_files()
-            self._has_altered_names = (await self._text(_NAMES_FILE)).endswith("postgresql.auto.conf")
-        commit = of_role or self._loaded_commit
+        ((of_role, loaded_at, fsync, dynamic),) = await self._rows(self._query)
+        if (
+            loaded_at != self._loaded_at
+        ):  # an edit of the files is in effect only once the server has loaded it
+            await self._note_load(loaded_at)
         standbys, is_strict = _asked_for(dynamic or "")
-        return CommitSettings(commit, fsync != "off", standbys, self._has_altered_names, is_strict)
+        settings = CommitSettings(
+            commit=of_role or self._loaded_commit,
+            synced=fsync != "off",
+            asked_standbys=standbys,
+            has_altered_names=self._has_altered_names,
+            is_strict=is_strict,
+            has_fixed_names=not (standbys or self._has_keeper),
+        )
+        if now_ns() - self._costly_read_ns >= _COSTLY_EVERY_NS:
+            self._costly_read_ns = now_ns()
+            self._unloaded = await self._weaker_in_files(settings)
+            self._other_confirmers = int(await self._text(_OTHER_CONFIRMERS)) if self._loaded_standbys else 0
+        return replace(settings, unloaded=self._unloaded, other_confirmers=self._other_confirmers)
+
+    async def _note_load(self, loaded_at: str) -> None:
+        self._loaded_at, self._loaded_commit = loaded_at, await self._commit_in_files()
+        ((names, file),) = await self._rows(_LOADED_NAMES)
+        self._loaded_standbys = standby_names(names).count
+        self._has_altered_names = (file or "").endswith(_ALTERED)
+        self._costly_read_ns = 0
+
+    async def _weaker_in_files(self, loaded: CommitSettings) -> str:
+        """Return the settings that the next reload would weaken, as "name = 'value'", or ""."""
+        weaker = []
+        for name, value, file in await self._rows(_IN_FILES):
+            if self._would_weaken(loaded, name, value, file):
+                weaker.append(f"{name} = '{value}'")
+        return " and ".join(weaker)
+
+    def _would_weaken(self, loaded: CommitSettings, name: str, value: str, file: str) -> bool:
+        if name == "fsync":
+            return loaded.synced and as_boolean(value) is False
+        if name == "synchronous_commit":
+            return commit_strength(value) < commit_strength(self._loaded_commit)
+        if loaded.asked_standbys:
+            return file.endswith(_ALTERED) and not loaded.has_altered_names
+        return loaded.has_fixed_names and standby_names(value).count < self._loaded_standbys
+
+    async def _rows(self, query: str) -> Sequence[tuple[Any, ...]]:
+        return await views.fetch_within(self._connection, query, TIMEOUT_S)
 
 
 @lru_cache(maxsize=8)

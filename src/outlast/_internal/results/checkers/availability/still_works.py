@@ -8,11 +8,13 @@ from typing import ClassVar
 
 from outlast._internal.base.documents import JSON
 from outlast._internal.results.checkers.availability.sync_lapses import (
+    COMMAND_ADVICE,
     SyncLapse,
     describe_doubtful_gap,
     describe_explained_gaps,
     describe_weak_sessions,
     find_sync_lapses,
+    has_only_commands,
 )
 from outlast._internal.results.checkers.base import Evidence, Finding, Verdict
 from outlast._internal.results.checkers.causes.cause import Cause
@@ -56,7 +58,7 @@ class StillWorks:
         if record.trouble and not lapsed:
             summary = f"the cluster's features could not be observed: {record.trouble}"
             return Finding(self.name, Verdict.UNKNOWN, summary, limit=True, evidence=already_broken)
-        lost = [] if record.trouble else [_with_advice_of(weakened, state) for state in record.lost]
+        lost = [] if record.trouble else [_with_advice_of(history, weakened, state) for state in record.lost]
         lapses = [state for state in record.lapses if not _is_covered(state, lost)]
         weakened = [lapse for lapse in weakened if lapse.setting or not _is_covered(lapse.state, lost)]
         if lost or lapses or weakened:
@@ -111,10 +113,12 @@ def _cautions(history: History, record: FeatureRecord) -> list[Evidence]:
     return [Evidence(message, (), details) for message in messages if message]
 
 
-def _with_advice_of(weakened: Sequence[SyncLapse], lost: FeatureState) -> FeatureState:
+def _with_advice_of(history: History, weakened: Sequence[SyncLapse], lost: FeatureState) -> FeatureState:
     """Return a lost feature with the advice of its lapse, if it has one, since the lapse shows the cause."""
     if weakened and weakened[0].state.name == lost.name:
         return replace(lost, advice=weakened[0].state.advice)
+    if lost.kind is FeatureKind.SYNCHRONOUS and has_only_commands(history):
+        return replace(lost, advice=f"{COMMAND_ADVICE} {lost.advice}")
     return lost
 
 

@@ -28,9 +28,10 @@ from outlast._internal.results.history.history import FaultRecord, History, Node
 
 _KILLS: Final = ("process_kill", "oom_kill", "crash_loop")
 _COMMAND: Final = "command"
-_COMMAND_ADVICE: Final = (
+COMMAND_ADVICE: Final = (
     "Change the commands so that they do not weaken synchronous replication, because a failure in that time can lose "
-    "committed writes."
+    "committed writes. A value from ALTER SYSTEM stays in postgresql.auto.conf until you run ALTER SYSTEM RESET and "
+    "reload, on that server."
 )
 _REACTION_NS: Final = 30 * NS_PER_S
 """How long before or after a server's stop the primary may cease to wait for a standby because of that stop."""
@@ -74,6 +75,11 @@ def find_sync_lapses(history: History, record: FeatureRecord) -> list[SyncLapse]
     return list(lapses.values())
 
 
+def has_only_commands(history: History) -> bool:
+    """Return whether the run had commands, and no other fault."""
+    return {fault.fault for fault in history.faults} == {_COMMAND}
+
+
 def describe_doubtful_gap(history: History, record: FeatureRecord) -> str:
     """Return a clause on a gap that a command or a manager's late reaction may have caused, or "".
 
@@ -107,8 +113,8 @@ def describe_explained_gaps(history: History, record: FeatureRecord) -> str:
         return ""
     clauses = [f"{weakness.clause} for {total_s:.1f} s in all" for weakness, total_s in totals_s.items()]
     return (
-        f"{', and '.join(clauses)}. A failure in that time can lose commits. That is not counted, because your "
-        "configuration allows it around a server's stop or another fault"
+        f"{', and '.join(clauses)}. A failure in that time can lose commits. That is not counted, because it "
+        "happened around a server's stop or another fault"
     )
 
 
@@ -147,7 +153,7 @@ def _lapse(
     when, advice = f"after {fault.fault} on {hosts}", working.advice
     if fault.fault == _COMMAND:
         when = f"once {fault.params.get('title') or 'the command'} on {hosts} had begun"
-        advice = _COMMAND_ADVICE
+        advice = COMMAND_ADVICE
     length = f"for {gap.length_s:.1f} s" if gap.length_s >= 0.1 else "for a moment"
     if lasts_to_the_end(gap, observations):
         length = "until the end of the run,"

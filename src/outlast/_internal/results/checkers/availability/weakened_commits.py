@@ -47,6 +47,11 @@ class WeakPeriod:
         return seconds_between(self.seen[0].at_ns, self.seen[-1].at_ns) if self.seen else 0.0
 
 
+def commit_strength(synchronous_commit: str) -> int:
+    """Return a number that is higher for a safer value. "" stands for the default."""
+    return _COMMIT_STRENGTH.get(synchronous_commit.lower(), _FLUSHED)
+
+
 def lasts_to_the_end(period: WeakPeriod, observations: Sequence[NodeObservation]) -> bool:
     """Return whether a period ends with its node's last response."""
     last = period.seen[-1]
@@ -64,16 +69,25 @@ def with_weaker_settings(observations: Sequence[NodeObservation], standbys: int)
 
     Each setting has its own periods, so that one weakness does not hide another.
     """
+    responses = [[seen for seen in of_node if seen.role] for of_node in _by_node(observations)]
+    at_start = [of_node[0] for of_node in responses if of_node]
     for of_node in _by_node(observations):
-        if first := next((seen for seen in of_node if seen.role), None):
-            for weakness_in in (
-                _weaker_fsync,
-                _weaker_commit,
-                _overridden_names,
-                _weaker_request,
-                _no_longer_strict,
-            ):
-                yield from _periods(of_node, partial(weakness_in, standbys, first))
+        first = next((seen for seen in of_node if seen.role), None)
+        if first is None:
+            continue
+        for weakness_in in (
+            _weaker_fsync,
+            _weaker_commit,
+            _overridden_names,
+            _weaker_request,
+            _no_longer_strict,
+        ):
+            yield from _periods(of_node, partial(weakness_in, standbys, first))
+        for weakness_among in (_fewer_names_on_standby, _confirmed_by_others):
+            yield from _periods(of_node, partial(weakness_among, standbys, at_start))
+        # Every edit is unloaded for a moment, so only one that stays so counts.
+        unloaded = _periods(of_node, partial(_left_unloaded, first))
+        yield from (period for period in unloaded if lasts_to_the_end(period, of_node))
 
 
 def client_sessions(history: History) -> list[NodeObservation]:
@@ -117,7 +131,7 @@ def _periods(
 def _missing_standbys(standbys: int, seen: NodeObservation) -> CommitWeakness | None:
     if seen.durability == "async":
         return NO_NAMES
-    if seen.sync_standbys and seen.sync_standbys < standbys:
+    if seen.role == "primary" and seen.sync_standbys and seen.sync_standbys < standbys:
         return CommitWeakness(
             f"commits waited for only {plural(seen.sync_standbys, 'standby')}", seen.sync_standbys
         )
@@ -132,8 +146,8 @@ def _weaker_fsync(standbys: int, first: NodeObservation, seen: NodeObservation) 
 
 def _weaker_commit(standbys: int, first: NodeObservation, seen: NodeObservation) -> CommitWeakness | None:
     """A standby's value counts too, since it applies as soon as that standby is promoted."""
-    strength = _COMMIT_STRENGTH.get(seen.commit, _FLUSHED)
-    if not seen.role or strength >= _COMMIT_STRENGTH.get(first.commit, _FLUSHED):
+    strength = commit_strength(seen.commit)
+    if not seen.role or strength >= commit_strength(first.commit):
         return None
     confirming = standbys if strength else 0
     value = _commit_value(seen.commit)
@@ -170,3 +184,35 @@ def _no_longer_strict(standbys: int, first: NodeObservation, seen: NodeObservati
             "synchronous_mode_strict was off", standbys, ("synchronous_mode_strict", "false")
         )
     return None
+
+
+def _fewer_names_on_standby(
+    standbys: int, at_start: Sequence[NodeObservation], seen: NodeObservation
+) -> CommitWeakness | None:
+    """Compare a standby's list with its own at the start, or a former primary's with those of the first standbys."""
+    if seen.role != "standby" or seen.sync_standbys is None:
+        return None
+    listed = {first.node: first.sync_standbys or 0 for first in at_start if first.role == "standby"}
+    earlier = listed.get(seen.node, min(listed.values(), default=0))
+    if seen.sync_standbys >= min(earlier, standbys):
+        return None
+    wish = f"asked for only {plural(seen.sync_standbys, 'standby')}" if seen.sync_standbys else "was empty"
+    return CommitWeakness(f"synchronous_standby_names {wish} on the standby {seen.node}", seen.sync_standbys)
+
+
+def _confirmed_by_others(
+    standbys: int, at_start: Sequence[NodeObservation], seen: NodeObservation
+) -> CommitWeakness | None:
+    """A commit that only pg_receivewal has confirmed is on no server that can be promoted."""
+    confirming = max((seen.sync_standbys or 0) - seen.other_confirmers, 0)
+    if confirming >= standbys or seen.other_confirmers <= max(first.other_confirmers for first in at_start):
+        return None
+    clause = "a replication client that is not a standby, such as pg_receivewal, could confirm the commits"
+    return CommitWeakness(clause, confirming)
+
+
+def _left_unloaded(first: NodeObservation, seen: NodeObservation) -> CommitWeakness | None:
+    if seen.unloaded in ("", first.unloaded):
+        return None
+    clause = f"the files of {seen.node} had {seen.unloaded}, which the next reload would apply"
+    return CommitWeakness(clause, 0, ("unloaded", seen.unloaded))

@@ -24,6 +24,20 @@ from outlast._internal.places.as_written.running.logins.login import TIMEOUT_S, 
 from outlast._internal.results.history.features import FeatureKind
 
 _ANY_ADDRESS: Final = ("*", "0.0.0.0", "::")
+_SESSION_COMMIT: Final = "synchronous_commit through every PgBouncer"
+_REFUSE_WEAK_COMMIT: Final = """
+DO $$
+DECLARE weak text;
+BEGIN
+    SELECT setting INTO weak FROM pg_settings
+    WHERE name = 'synchronous_commit' AND source IN ('client', 'session') AND setting NOT IN ('on', 'remote_apply');
+    IF FOUND THEN RAISE 'the pooler sets synchronous_commit = %', weak; END IF;
+END $$
+"""
+_SESSION_ADVICE: Final = (
+    "Remove that setting from PgBouncer's connect_query, and reload PgBouncer. Clients use that pooler after a "
+    "failover, even if they do not now."
+)
 
 
 class PoolerLogins:
@@ -94,6 +108,7 @@ class PoolerLogins:
     ) -> Iterator[LoginTrial]:
         is_pgpool = pooler.program == "pgpool"
         kinds = (FeatureKind.LOGIN,) if is_pgpool else (FeatureKind.LOGIN, FeatureKind.DATABASE)
+        checked_databases: set[str] = set()
         for name, entry in entries.items():
             route = conninfo_to_dict(entry.route)
             user, database = str(route["user"]), str(route["dbname"])
@@ -108,6 +123,21 @@ class PoolerLogins:
             options["application_name"] = f"outlast-{secrets.token_hex(4)}"
             origin = "Pgpool-II" if is_pgpool else "PgBouncer"
             yield LoginTrial(name, pooler.host.name, origin, attempt=partial(shell.error_of, options))
+            if not is_pgpool and self._cluster.spec.sync != "off" and database not in checked_databases:
+                checked_databases.add(database)
+                yield LoginTrial(
+                    _SESSION_COMMIT,
+                    pooler.host.name,
+                    f"database {database}",
+                    advice=_SESSION_ADVICE,
+                    attempt=partial(_weak_commit_error, shell, options),
+                )
+
+
+async def _weak_commit_error(shell: ProgramShell, options: Mapping[str, str]) -> str:
+    """Return the weak value that a pooler gives a session, or "". Any other error belongs to the login's own trial."""
+    error = await shell.error_of(options, _REFUSE_WEAK_COMMIT)
+    return error.removeprefix("ERROR:").strip() if "the pooler sets" in error else ""
 
 
 async def _entry_error(entry: ClientEntry) -> str:

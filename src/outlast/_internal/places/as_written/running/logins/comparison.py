@@ -117,6 +117,8 @@ def _state(name: str, errors: Mapping[LoginTrial, str]) -> FeatureState:
             origins.setdefault(login.source, login.origin)
     places = [f"{host} ({origin})" for host, origin in origins.items()]
     where = f" on {joined(places)}" if places else ""
+    if advice := failed[0].advice:
+        return FeatureState(FeatureKind.LOGIN, name, 0, f"{error}{where}", advice)
     return FeatureState(FeatureKind.LOGIN, name, 0, f"a new connection fails{where}: {error}", _advice(error))
 
 
