@@ -77,7 +77,11 @@ def test_a_new_archive_command_that_fails_stops_the_rollout(tmp_path):
             "\n  parameters:\n    synchronous_commit: remote_write\n",
             "ask for synchronous_commit = remote_write",
         ),
-        ("\n  parameters:\n", "\n  parameters:\n    fsync: 'off'\n", "ask for fsync = off"),
+        (
+            "\n  parameters:\n",
+            "\n  parameters:\n    fsync: 'off'  # outlast: ignore fsync\n",
+            "ask for fsync = off",
+        ),
         ("mode_strict: true", "mode_strict: false", "ask for synchronous_mode_strict = false"),
     ],
     ids=["off", "remote_write", "fsync", "not-strict"],
