@@ -23,6 +23,7 @@ SYNCHRONOUS = "SELECT application_name FROM pg_stat_replication WHERE sync_state
 RESTART = f'set -e; {CTL} restart --force {CLUSTER} $(psql -Atc "{SYNCHRONOUS}")'
 NOT_STRICT = f"{CTL} edit-config --force --set synchronous_mode_strict=false"
 UNLOADED = 'psql -c "ALTER SYSTEM SET fsync = off"'
+IN_PATRONIS_FILE = r"""sed -i 's/^  parameters:/&\n    synchronous_commit: "off"/' /etc/patroni/patroni.yml"""
 WITHOUT_NAMES = """psql -c "ALTER SYSTEM SET synchronous_standby_names = ''" -c "SELECT pg_reload_conf()" """
 CONFIRMED_BY_A_COPY = """
 copy="$(pg_config --bindir)/pg_receivewal"
@@ -123,6 +124,13 @@ def test_commits_must_wait_for_a_standby_throughout(site, tmp_path, command, ver
         ),
         pytest.param(
             "primary", "postgres", UNLOADED, "had fsync = 'off', which the next reload", id="unloaded"
+        ),
+        pytest.param(
+            "primary",
+            "root",
+            IN_PATRONIS_FILE,
+            "would set synchronous_commit = 'off' on db",
+            id="patroni-file",
         ),
         pytest.param("primary", "postgres", NOT_STRICT, "synchronous_mode_strict was off", id="not-strict"),
     ],

@@ -132,7 +132,7 @@ def print_failure(error: BaseException, arguments: Sequence[str]) -> int:
     shown = partial(_hide_secrets, arguments=arguments)
     failure, code = failure_of(error)
     failure = without_secrets(failure, arguments)
-    if MANNER.verbose and failure.kind not in ("usage", "config", "interrupted"):
+    if MANNER.verbose and code not in (USAGE, INTERRUPTED):
         click.echo(shown("".join(traceback.format_exception(error))), err=True, nl=False)
     if isinstance(error, click.ClickException):
         usage = io.StringIO()

@@ -32,11 +32,11 @@ SELECT ({of_role}), pg_conf_load_time()::text, current_setting('fsync'),
 _OTHER_CONFIRMERS: Final = f"""
 SELECT count(*) FROM {SENDERS} AS senders WHERE sync_state IN ('sync', 'quorum') AND kind IN ('archiver', 'logical')
 """
-_NAMES: Final = "synchronous_standby_names"
-_LOADED_NAMES: Final = f"SELECT setting, sourcefile FROM pg_settings WHERE name = '{_NAMES}'"
-_IN_FILES: Final = f"""
+NAMES: Final = "synchronous_standby_names"
+_LOADED_NAMES: Final = f"SELECT setting, sourcefile FROM pg_settings WHERE name = '{NAMES}'"
+IN_FILES: Final = f"""
 SELECT DISTINCT ON (lower(name)) lower(name), setting, sourcefile FROM pg_file_settings
-WHERE lower(name) IN ('fsync', 'synchronous_commit', '{_NAMES}') ORDER BY lower(name), seqno DESC
+WHERE lower(name) IN ('fsync', 'synchronous_commit', '{NAMES}') ORDER BY lower(name), seqno DESC
 """
 _ALTERED: Final = "postgresql.auto.conf"
 
@@ -95,7 +95,7 @@ class FollowingSettingsWatch(CommitSettingsWatch):
     async def _weaker_in_files(self, loaded: CommitSettings) -> str:
         """Return the settings that the next reload would weaken, as "name = 'value'", or ""."""
         weaker = []
-        for name, value, file in await self._rows(_IN_FILES):
+        for name, value, file in await self._rows(IN_FILES):
             if self._would_weaken(loaded, name, value, file):
                 weaker.append(f"{name} = '{value}'")
         return " and ".join(weaker)

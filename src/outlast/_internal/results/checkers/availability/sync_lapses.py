@@ -30,8 +30,8 @@ _KILLS: Final = ("process_kill", "oom_kill", "crash_loop")
 _COMMAND: Final = "command"
 COMMAND_ADVICE: Final = (
     "Change the commands so that they do not weaken synchronous replication, because a failure in that time can lose "
-    "committed writes. A value from ALTER SYSTEM stays in postgresql.auto.conf until you run ALTER SYSTEM RESET and "
-    "reload, on that server."
+    "committed writes. If they use ALTER SYSTEM, its value stays until you run ALTER SYSTEM RESET and reload, on that "
+    "server."
 )
 _REACTION_NS: Final = 30 * NS_PER_S
 """How long before or after a server's stop the primary may cease to wait for a standby because of that stop."""

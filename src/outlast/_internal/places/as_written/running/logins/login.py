@@ -29,7 +29,7 @@ class LoginTrial:
         source: The host that logs in.
         origin: Where that host keeps the credentials, such as ``primary_conninfo``.
         target: The host that is logged in to, or "" if the program chooses it.
-        advice: For a trial that checks the session, not the login: what to do if it returns an error.
+        advice: For a trial that checks a setting, not a login: what to do if it returns an error.
         attempt: Logs in on a new connection, and returns the error or "". Raises ClusterError or HostError.
     """
 
