@@ -25,14 +25,16 @@ class SyncLoss:
     """How a run weakened synchronous replication.
 
     Attributes:
-        standbys: The fewest standbys that still confirmed each commit.
-        settings: The name and the value of each parameter of PostgreSQL that weakened the commits.
+        standbys: The fewest standbys that still confirmed each commit, or None if only files were weaker.
+        settings: The name and the value of each setting that weakened the commits.
+        has_unloaded: Whether the run ended with a weaker setting in a file that awaited a reload.
         was_restored: Whether the run ended with commits that were as safe as at its start.
     """
 
-    standbys: int
+    standbys: int | None
     was_restored: bool
     settings: frozenset[tuple[str, str]] = frozenset()
+    has_unloaded: bool = False
 
 
 @dataclass(frozen=True, slots=True)

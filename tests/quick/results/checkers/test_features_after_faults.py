@@ -9,7 +9,12 @@ from outlast._internal.base.config import stored_drill
 from outlast._internal.drill.run.conclude import judge_again
 from outlast._internal.results.checkers.availability.still_works import StillWorks
 from outlast._internal.results.history.connections import ConnectionAttempt
-from outlast._internal.results.history.features import FeatureKind, FeatureRecord, FeatureState
+from outlast._internal.results.history.features import (
+    STATED_DURABILITY,
+    FeatureKind,
+    FeatureRecord,
+    FeatureState,
+)
 from outlast._internal.results.history.store import RunDocument, load_run, save_run
 
 RUN = Story(steady(0, 10), faults=[fault(3)]).history()
@@ -160,6 +165,16 @@ def test_a_standby_must_keep_the_names_that_it_would_use_as_the_primary(before, 
         for own in strict_cluster()
     ]
     assert checked_throughout([command(3)], observations).verdict == verdict
+
+
+def test_an_unloaded_edit_is_marked_so_that_a_rehearsal_can_expect_it():
+    in_postgres = checked_throughout([command(3)], strict_cluster("n2", unloaded="fsync = 'off'"))
+    stated = FeatureState(FeatureKind.LOGIN, STATED_DURABILITY, 1, "")
+    in_manager = checked(FeatureRecord((stated,), (replace(stated, level=0),)))
+    for finding in (in_postgres, in_manager):
+        assert [(piece.details["unloaded"], piece.details["restored"]) for piece in finding.evidence] == [
+            (True, False)
+        ]
 
 
 def test_an_edit_that_is_unloaded_only_for_a_while_does_not_count():

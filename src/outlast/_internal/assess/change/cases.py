@@ -50,7 +50,7 @@ class ChangeCase(FailureCase):
         wishes = sorted({f"{name} = {value}" for loss in losses for name, value in loss.settings})
         if standbys < _sync_standbys(self.experiment.spec):
             wishes.insert(0, f"only {plural(standbys, 'synchronous standby')}")
-        return f"The new files ask for {joined(wishes)}, so commits are less safe than before."
+        return f"The new files ask for {joined(wishes or ['a weaker setting'])}, so commits are less safe than before."
 
     def is_intended(self, kind: FindingKind, runs: Sequence[RunOutcome]) -> bool:
         """Return whether a finding only shows that the new files ask for commits that are less safe."""
@@ -60,6 +60,9 @@ class ChangeCase(FailureCase):
         return all(loss and self._is_asked_for(loss) for loss in losses)
 
     def _is_asked_for(self, loss: SyncLoss) -> bool:
+        """The steps write only what the new files state, so an edit that awaits its reload is always asked for."""
+        if loss.standbys is None:
+            return loss.has_unloaded
         wanted = _sync_standbys(self._assessed)
         earlier = _sync_standbys(self.experiment.spec)
         settings = facts_of(self._assessed)["settings"]

@@ -15,6 +15,7 @@ from outlast._internal.results.history.features import (
     RESTORED,
     SETTING,
     STILL_WORKS,
+    UNLOADED,
     FeatureKind,
 )
 from outlast._internal.results.report.findings import CheckResult
@@ -49,12 +50,17 @@ def describe_finding(
 
 def _read_sync_loss(check: CheckResult) -> SyncLoss | None:
     lost = [piece.details for piece in check.evidence if not piece.details[ALREADY_BROKEN]]
-    levels = [level for details in lost if isinstance(level := details.get(LEVEL), int)]
-    if not levels or any(details["feature"] != FeatureKind.SYNCHRONOUS for details in lost):
+    in_effect = [details for details in lost if UNLOADED not in details]
+    has_unloaded = len(in_effect) < len(lost)
+    levels = [level for details in in_effect if isinstance(level := details.get(LEVEL), int)]
+    if not (levels or has_unloaded) or any(
+        details["feature"] != FeatureKind.SYNCHRONOUS for details in in_effect
+    ):
         return None
-    pairs = [pair for details in lost if isinstance(pair := details.get(SETTING), list)]
+    pairs = [pair for details in in_effect if isinstance(pair := details.get(SETTING), list)]
     settings = frozenset((str(name), str(value)) for name, value in pairs)
-    return SyncLoss(min(levels), all(details[RESTORED] for details in lost), settings)
+    was_restored = all(details[RESTORED] for details in lost)
+    return SyncLoss(min(levels, default=None), was_restored, settings, has_unloaded)
 
 
 def list_loss_causes(check: CheckResult) -> list[str]:

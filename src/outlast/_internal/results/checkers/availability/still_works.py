@@ -24,7 +24,9 @@ from outlast._internal.results.history.features import (
     NOT_COUNTED,
     RESTORED,
     SETTING,
+    STATED_DURABILITY,
     STILL_WORKS,
+    UNLOADED,
     WITHOUT_STANDBY,
     FeatureKind,
     FeatureRecord,
@@ -67,7 +69,7 @@ class StillWorks:
                 *map(_lapse_evidence, lapses),
                 *map(_weakening_evidence, weakened),
             )
-            if not (lost or lapses) and all(lapse.setting for lapse in weakened):
+            if all(SETTING in piece.details or UNLOADED in piece.details for piece in evidence):
                 evidence += _doubtful_gap(history, record)
             return Finding(
                 self.name,
@@ -129,7 +131,10 @@ def _evidence(state: FeatureState, predicate: str, *, was_broken: bool = False) 
 
 def _loss_evidence(state: FeatureState) -> Evidence:
     evidence = _evidence(state, f"no longer works as before: {state.detail}")
-    return replace(evidence, details={**evidence.details, LEVEL: state.level, RESTORED: False})
+    details = {**evidence.details, LEVEL: state.level, RESTORED: False}
+    if state.name == STATED_DURABILITY:
+        details[UNLOADED] = True
+    return replace(evidence, details=details)
 
 
 def _lapse_evidence(state: FeatureState, verb: str = "did not work") -> Evidence:
@@ -143,7 +148,9 @@ def _lapse_evidence(state: FeatureState, verb: str = "did not work") -> Evidence
 def _weakening_evidence(lapse: SyncLapse) -> Evidence:
     evidence = _lapse_evidence(lapse.state, "was weakened")
     details = {**evidence.details, RESTORED: not lapse.is_unresolved}
-    if lapse.setting:
+    if lapse.setting and lapse.setting[0] == UNLOADED:
+        details[UNLOADED] = True
+    elif lapse.setting:
         details[SETTING] = list(lapse.setting)
     return replace(evidence, details=details)
 

@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 
 from outlast._internal.base.clock import seconds_between
 from outlast._internal.base.wording import plural
+from outlast._internal.results.history.features import UNLOADED
 from outlast._internal.results.history.history import History, NodeObservation
 
 _CLIENTS: Final = "clients"
@@ -215,4 +216,4 @@ def _left_unloaded(first: NodeObservation, seen: NodeObservation) -> CommitWeakn
     if seen.unloaded in ("", first.unloaded):
         return None
     clause = f"the files of {seen.node} had {seen.unloaded}, which the next reload would apply"
-    return CommitWeakness(clause, 0, ("unloaded", seen.unloaded))
+    return CommitWeakness(clause, 0, (UNLOADED, seen.unloaded))

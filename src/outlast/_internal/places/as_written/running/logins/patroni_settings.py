@@ -20,8 +20,8 @@ from outlast._internal.places.as_written.running.logins.live_files import patron
 from outlast._internal.places.as_written.running.logins.login import TIMEOUT_S, LoginTrial
 from outlast._internal.postgres.servers.remote_probe import one_line
 from outlast._internal.results.checkers.availability.weakened_commits import commit_strength
+from outlast._internal.results.history.features import STATED_DURABILITY
 
-_NAME: Final = "the durability that Patroni's files ask for"
 _ADVICE: Final = (
     "Undo that edit. Patroni applies it at its next reload or restart, and a failure can then lose commits."
 )
@@ -43,7 +43,9 @@ async def patroni_setting_trials(
             parameters = patroni_config(service, shell).settings.below("postgresql.parameters")
             stated = {name: parameters[name].text for name in names if parameters[name]}
             attempt = partial(_unapplied_weakness, cluster, node, stated)
-            trials.append(LoginTrial(_NAME, node, service.config_argument, advice=_ADVICE, attempt=attempt))
+            trials.append(
+                LoginTrial(STATED_DURABILITY, node, service.config_argument, advice=_ADVICE, attempt=attempt)
+            )
     return trials
 
 
