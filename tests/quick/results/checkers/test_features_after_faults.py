@@ -167,6 +167,40 @@ def test_a_standby_must_keep_the_names_that_it_would_use_as_the_primary(before, 
     assert checked_throughout([command(3)], observations).verdict == verdict
 
 
+@pytest.mark.parametrize(
+    ("listed", "stopped", "verdict"),
+    [(1, {"n2"}, "fail"), (1, {"n2", "n3"}, "pass"), (None, {"n2"}, "pass")],
+    ids=["needless", "no-standby-left", "managed"],
+)
+def test_a_restart_does_not_excuse_fixed_names_that_another_standby_could_satisfy(listed, stopped, verdict):
+    observations = []
+    for at in range(12):
+        names = (
+            {"durability": "async", "sync_standbys": 0}
+            if 4 <= at < 9
+            else {"durability": "sync", "sync_standbys": 1}
+        )
+        observations.append(replace(seen(at, "n1", "primary", 1), **names))
+        for node in ("n2", "n3"):
+            if at == 6 and node in stopped:
+                observations.append(seen(at, node, "", 0))
+                continue
+            observations.append(replace(seen(at, node, "standby", 1), sync_standbys=listed))
+            observations.append(
+                replace(seen(at, node, "", 0), source="replication", durability=names["durability"])
+            )
+    history = Story(steady(0, 12), faults=[command(3)], observations=observations).history()
+    working = (replace(SYNC, level=1),)
+    assert (
+        StillWorks().check(replace(history, features=FeatureRecord(working, working)), 0).verdict == verdict
+    )
+
+
+def test_the_length_covers_every_period_of_a_weakness():
+    finding = checked_throughout([command(3)], strict_cluster(), ["on"] * 4 + ["off", "off", "on"] * 2)
+    assert finding.summary.startswith("sync was weakened 2 times, for 2.0 s in all, once the command")
+
+
 def test_an_unloaded_edit_is_marked_so_that_a_rehearsal_can_expect_it():
     in_postgres = checked_throughout([command(3)], strict_cluster("n2", unloaded="fsync = 'off'"))
     stated = FeatureState(FeatureKind.LOGIN, STATED_DURABILITY, 1, "")

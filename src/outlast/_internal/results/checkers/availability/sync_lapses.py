@@ -68,7 +68,8 @@ def find_sync_lapses(history: History, record: FeatureRecord) -> list[SyncLapse]
     lapses: dict[tuple[str, str] | None, SyncLapse] = {}
     for fault, gap in sorted(gaps, key=lambda found: found[1].weakness.standbys):
         setting = gap.weakness.setting
-        state = _lapse(working, fault, gap, with_sessions)
+        alike = [other for _, other in gaps if other.weakness == gap.weakness]
+        state = _lapse(working, fault, gap.weakness, _describe_length(alike, with_sessions))
         lapses.setdefault(setting, SyncLapse(state, setting, setting in unresolved))
     if any(state.kind is FeatureKind.SYNCHRONOUS for state in record.lapses):
         lapses.pop(None, None)
@@ -146,19 +147,22 @@ def _of_nodes(history: History) -> list[NodeObservation]:
     return sorted((seen for seen in history.observations if seen.source == "node"), key=attrgetter("at_ns"))
 
 
-def _lapse(
-    working: FeatureState, fault: FaultRecord, gap: WeakPeriod, observations: Sequence[NodeObservation]
-) -> FeatureState:
+def _lapse(working: FeatureState, fault: FaultRecord, weakness: CommitWeakness, length: str) -> FeatureState:
     hosts = ", ".join(fault.targets)
     when, advice = f"after {fault.fault} on {hosts}", working.advice
     if fault.fault == _COMMAND:
         when = f"once {fault.params.get('title') or 'the command'} on {hosts} had begun"
         advice = COMMAND_ADVICE
-    length = f"for {gap.length_s:.1f} s" if gap.length_s >= 0.1 else "for a moment"
-    if lasts_to_the_end(gap, observations):
-        length = "until the end of the run,"
-    detail = f"{length} {when}: {gap.weakness.clause}"
-    return replace(working, level=gap.weakness.standbys, detail=detail, advice=advice)
+    detail = f"{length} {when}: {weakness.clause}"
+    return replace(working, level=weakness.standbys, detail=detail, advice=advice)
+
+
+def _describe_length(periods: Sequence[WeakPeriod], observations: Sequence[NodeObservation]) -> str:
+    if any(lasts_to_the_end(period, observations) for period in periods):
+        return "until the end of the run,"
+    total_s = sum(period.length_s for period in periods)
+    length = f"for {total_s:.1f} s" if total_s >= 0.1 else "for a moment"
+    return f"{len(periods)} times, {length} in all," if len(periods) > 1 else length
 
 
 def _without_cause(weakness: CommitWeakness) -> CommitWeakness:
@@ -186,7 +190,7 @@ def _gaps_after_commands(
         return
     gaps = [*with_weaker_settings(observations, standbys), *with_weaker_sessions(history, standbys)]
     for period in with_fewer_standbys(observations, standbys):
-        gap = _unexplained(history, observations, period, _REACTION_NS)
+        gap = _unexplained(history, observations, period, _REACTION_NS, standbys)
         if gap.length_s:
             gaps.append(gap)
     for gap in gaps:
@@ -196,7 +200,11 @@ def _gaps_after_commands(
 
 
 def _unexplained(
-    history: History, observations: Sequence[NodeObservation], period: WeakPeriod, delay_ns: int
+    history: History,
+    observations: Sequence[NodeObservation],
+    period: WeakPeriod,
+    delay_ns: int,
+    standbys: int = 0,
 ) -> WeakPeriod:
     """Return the part of a period with fewer standbys that neither another fault nor a server's stop explains.
 
@@ -206,6 +214,8 @@ def _unexplained(
 
     Args:
         delay_ns: For how long after a server's return its stop still explains a period.
+        standbys: How many standbys commits should wait for. Unless a manager maintains their names, no standby's stop
+            explains a period throughout which that many others were ready to confirm commits.
     """
     start_ns = period.seen[0].at_ns
     since_ns = start_ns - _REACTION_NS
@@ -213,9 +223,29 @@ def _unexplained(
     gap = [seen for seen in period.seen if seen.at_ns < alone_until_ns]
     may_stop = _asynchronous_standbys(history, since_ns, start_ns)
     until_ns = min(gap[-1].at_ns, start_ns + _REACTION_NS) if gap else start_ns
+    if standbys and len(_ready_under_fixed_names(history, since_ns, period)) >= standbys:
+        may_stop = {seen.node for seen in observations} - {period.seen[0].node}
     if not _kept_their_roles(observations, start_ns - delay_ns, until_ns, may_stop):
         gap = []
     return WeakPeriod(_without_cause(period.weakness), gap)
+
+
+def _ready_under_fixed_names(history: History, since_ns: int, period: WeakPeriod) -> set[str]:
+    """Return the standbys that could confirm commits before a period and stayed up, if no manager names them."""
+    start_ns, end_ns = period.seen[0].at_ns, period.seen[-1].at_ns
+    ready = {
+        seen.node
+        for seen in history.observations
+        if seen.source == "replication" and seen.durability == "sync" and since_ns <= seen.at_ns < start_ns
+    }
+    seen_up = set()
+    for seen in _of_nodes(history):
+        if since_ns <= seen.at_ns <= end_ns:
+            seen_up.add(seen.node)
+            # Only a standby whose names no manager maintains reports their number.
+            if seen.role != "standby" or seen.sync_standbys is None:
+                ready.discard(seen.node)
+    return ready & seen_up
 
 
 def _outlasts_its_cause(history: History, period: WeakPeriod) -> bool:

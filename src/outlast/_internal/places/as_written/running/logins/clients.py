@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import secrets
 from collections.abc import Collection, Iterator, Mapping
 from functools import partial
@@ -24,7 +25,7 @@ from outlast._internal.places.as_written.running.logins.login import TIMEOUT_S, 
 from outlast._internal.results.history.features import FeatureKind
 
 _ANY_ADDRESS: Final = ("*", "0.0.0.0", "::")
-_SESSION_COMMIT: Final = "synchronous_commit through every PgBouncer"
+_SESSION_COMMIT: Final = "synchronous_commit through every pooler"
 _REFUSE_WEAK_COMMIT: Final = """
 DO $$
 DECLARE weak text;
@@ -35,8 +36,11 @@ BEGIN
 END $$
 """
 _SESSION_ADVICE: Final = (
-    "Remove that setting from PgBouncer's connect_query, and reload PgBouncer. Clients use that pooler after a "
-    "failover, even if they do not now."
+    "Remove that setting from the pooler's file, and reload the pooler. Clients may use it after a failover, even if "
+    "they do not now."
+)
+_WEAK_RESET: Final = re.compile(
+    r"synchronous_commit\s*(?:=|to)[\s'\"]*(?!on\b|remote_apply|default)(\w+)", re.IGNORECASE
 )
 
 
@@ -108,6 +112,11 @@ class PoolerLogins:
     ) -> Iterator[LoginTrial]:
         is_pgpool = pooler.program == "pgpool"
         kinds = (FeatureKind.LOGIN,) if is_pgpool else (FeatureKind.LOGIN, FeatureKind.DATABASE)
+        if is_pgpool and self._cluster.spec.sync != "off":
+            attempt = partial(_weak_reset_error, pooler)
+            yield LoginTrial(
+                _SESSION_COMMIT, pooler.host.name, "reset_query_list", advice=_SESSION_ADVICE, attempt=attempt
+            )
         checked_databases: set[str] = set()
         for name, entry in entries.items():
             route = conninfo_to_dict(entry.route)
@@ -138,6 +147,12 @@ async def _weak_commit_error(shell: ProgramShell, options: Mapping[str, str]) ->
     """Return the weak value that a pooler gives a session, or "". Any other error belongs to the login's own trial."""
     error = await shell.error_of(options, _REFUSE_WEAK_COMMIT)
     return error.removeprefix("ERROR:").strip() if "the pooler sets" in error else ""
+
+
+async def _weak_reset_error(pooler: HostService) -> str:
+    """Read Pgpool-II's file, because a new session gets that value only if it happens to reuse a connection."""
+    weak = _WEAK_RESET.search(PgpoolInstance.as_run(pooler).value("reset_query_list"))
+    return f"the pooler sets synchronous_commit = {weak[1]}" if weak else ""
 
 
 async def _entry_error(entry: ClientEntry) -> str:
