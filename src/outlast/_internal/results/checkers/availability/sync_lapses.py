@@ -166,7 +166,7 @@ def _describe_length(periods: Sequence[WeakPeriod], observations: Sequence[NodeO
 
 
 def _without_cause(weakness: CommitWeakness) -> CommitWeakness:
-    return weakness._replace(clause=f"{weakness.clause}, although no synchronous standby had failed")
+    return weakness._replace(clause=f"{weakness.clause}, although enough synchronous standbys were up")
 
 
 def _gaps_after_kills(
