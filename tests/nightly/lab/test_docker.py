@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -176,7 +177,8 @@ def test_a_daemon_restart_during_a_drill_is_reported_and_leaves_nothing(tmp_path
     until(lambda: "running the workload" in told.read_text(), "the workload", 60)
     restart_daemon()
     assert tool.wait(scaled(120)) not in (0, 1), "a cluster that was taken away is no verdict"
-    assert "from outside" in told.read_text()
+    # Which of the two appears depends on whether the daemon is back before the drill cleans up.
+    assert re.search("from outside|the Docker daemon stopped responding", told.read_text())
     assert outlast("down", "--all", "--json").json["residue"] == []
     assert at_the_daemon() == before
 
