@@ -25,6 +25,16 @@ NOT_STRICT = f"{CTL} edit-config --force --set synchronous_mode_strict=false"
 UNLOADED = 'psql -c "ALTER SYSTEM SET fsync = off"'
 IN_PATRONIS_FILE = r"""sed -i 's/^  parameters:/&\n    synchronous_commit: "off"/' /etc/patroni/patroni.yml"""
 WITHOUT_NAMES = """psql -c "ALTER SYSTEM SET synchronous_standby_names = ''" -c "SELECT pg_reload_conf()" """
+COMMENTED_OUT = """sed -i 's/^synchronous_standby_names/# &/' "$(psql -Atc 'SHOW config_file')" """
+STRAY_STANDBY = """
+set -e
+programs=$(pg_config --bindir) copy=/var/lib/postgresql/scratch
+"$programs/pg_basebackup" -h db3 -U repmgr -D $copy -c fast
+cp "$(psql -Atc 'SHOW hba_file')" $copy; echo "port = 5433" >$copy/postgresql.conf
+"$programs/pg_ctl" -D $copy -l /tmp/scratch.log start
+sleep 4
+"$programs/pg_ctl" -D $copy stop
+"""
 CONFIRMED_BY_A_COPY = """
 copy="$(pg_config --bindir)/pg_receivewal"
 timeout 8 "$copy" -d "host=db1 user=repmgr application_name=copy" --synchronous -D "$(mktemp -d)" &
@@ -148,6 +158,8 @@ def test_a_weakness_counts_although_the_primary_still_waits(site, tmp_path, on, 
     [
         pytest.param("db2", WITHOUT_NAMES, "fail", "was empty on the standby db2", id="standby"),
         pytest.param("primary", CONFIRMED_BY_A_COPY, "fail", "such as pg_receivewal", id="wal-copy"),
+        pytest.param("db3", STRAY_STANDBY, "fail", "or a stray copy", id="stray-standby"),
+        pytest.param("db2", COMMENTED_OUT, "fail", "which the next reload would apply", id="commented-out"),
         pytest.param("all", 'psql -c "SELECT pg_reload_conf()"', "pass", "still working", id="reload"),
     ],
 )

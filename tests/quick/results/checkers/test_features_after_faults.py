@@ -143,7 +143,7 @@ def strict_cluster(node="", **from_5_s):
         ("n2", {"commit": "off"}, "synchronous_commit was off on n2"),
         ("n2", {"has_altered_names": True}, "synchronous_standby_names on n2"),
         ("n1", {"has_altered_names": True}, "synchronous_standby_names on n1"),
-        ("n1", {"other_confirmers": 1}, "such as pg_receivewal, could confirm the commits"),
+        ("n1", {"other_confirmers": 1}, "or a stray copy, could confirm the commits"),
         ("n2", {"unloaded": "fsync = 'off'"}, "n2 had fsync = 'off', which the next reload would apply"),
         ("n1", {"is_strict": False}, "synchronous_mode_strict was off"),
     ],
@@ -194,6 +194,15 @@ def test_a_restart_does_not_excuse_fixed_names_that_another_standby_could_satisf
     assert (
         StillWorks().check(replace(history, features=FeatureRecord(working, working)), 0).verdict == verdict
     )
+
+
+@pytest.mark.parametrize(("down", "verdict"), [(range(1, 9), "unknown"), (range(3, 7), "pass")])
+def test_commits_that_no_known_standby_can_have_confirmed_are_doubtful(down, verdict):
+    observations = [
+        replace(own, role="") if own.node == "n2" and own.at_ns in map(s, down) else own
+        for own in strict_cluster()
+    ]
+    assert checked_throughout([command(1)], observations, ["on"] * 10).verdict == verdict
 
 
 def test_the_length_covers_every_period_of_a_weakness():

@@ -150,7 +150,7 @@ class NodeObservation:
             known.
         has_altered_names: Whether ``synchronous_standby_names`` is known to come from ALTER SYSTEM.
         is_strict: Whether Patroni's dynamic configuration is known to have ``synchronous_mode_strict``.
-        other_confirmers: How many replication clients that are not standbys can confirm a primary's commits.
+        other_confirmers: How many clients other than the cluster's standbys can confirm a primary's commits.
         unloaded: The settings in the server's files that would weaken its commits after a reload, or "".
     """
 

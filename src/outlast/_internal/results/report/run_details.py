@@ -45,7 +45,7 @@ def add_details(out: Lines, run: RunReport) -> None:
         for line in lines:
             out.line((line.rstrip(), ""))
     if folder := configuration_folder(run.store):
-        out.heading("Configuration files at the end of the run, without passwords")
+        out.heading("Configuration files, without passwords (the edits of your commands may be missing)")
         out.line((f"  {folder}", ""))
 
 

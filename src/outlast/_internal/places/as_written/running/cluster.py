@@ -141,7 +141,7 @@ class StackCluster(HostControl, FeaturedServers):
         return str(rows[0][0]) if rows else ""
 
     async def _watch_commits(self, connection: views.Connection) -> FollowingSettingsWatch:
-        return FollowingSettingsWatch(connection, self.spec.user, self.spec.database, self.facts["manager"])
+        return FollowingSettingsWatch(connection, self.spec, self.facts["manager"])
 
     async def connect(
         self, node: str, *, database: str = "postgres", user: str = "postgres", timeout_s: float = 2.0

@@ -11,6 +11,7 @@ from typing import Any, Final
 from psycopg import sql
 
 from outlast._internal.base.clock import now_ns
+from outlast._internal.base.config import ClusterSpec
 from outlast._internal.base.units import NS_PER_S
 from outlast._internal.deployment.formats.conf_units import as_boolean
 from outlast._internal.deployment.formats.standby_names import standby_names
@@ -29,9 +30,15 @@ _SETTINGS: Final = sql.SQL("""
 SELECT ({of_role}), pg_conf_load_time()::text, current_setting('fsync'),
        pg_read_file('patroni.dynamic.json', 0, 1000000, true)
 """)
-_OTHER_CONFIRMERS: Final = f"""
-SELECT count(*) FROM {SENDERS} AS senders WHERE sync_state IN ('sync', 'quorum') AND kind IN ('archiver', 'logical')
-"""
+# A stray copy of a standby shows as a repeated name, or as one standby too many. The old connection of a standby that
+# has lost power looks the same, but it no longer replies.
+_OTHER_CONFIRMERS: Final = sql.SQL("""
+WITH senders AS (SELECT * FROM {senders} AS own WHERE sync_state <> 'async')
+SELECT (SELECT count(*) FROM senders WHERE sync_state <> 'potential' AND kind IN ('archiver', 'logical'))
+       + count(*) - least(count(DISTINCT application_name), {standbys})
+FROM senders
+WHERE kind = 'standby' AND (to_jsonb(senders) ->> 'reply_time')::timestamptz > now() - interval '2 s'
+""")
 NAMES: Final = "synchronous_standby_names"
 _LOADED_NAMES: Final = f"SELECT setting, sourcefile FROM pg_settings WHERE name = '{NAMES}'"
 IN_FILES: Final = f"""
@@ -42,11 +49,13 @@ _ALTERED: Final = "postgresql.auto.conf"
 
 
 class FollowingSettingsWatch(CommitSettingsWatch):
-    """Reads the settings five times a second, over a superuser's connection. `user` and `database` are the clients'."""
+    """Reads the settings five times a second, over a superuser's connection."""
 
-    def __init__(self, connection: views.Connection, user: str, database: str, manager: str) -> None:
+    def __init__(self, connection: views.Connection, spec: ClusterSpec, manager: str) -> None:
         super().__init__(connection)
-        of_role = ROLE_COMMIT.format(user=user, database=database)
+        of_role = ROLE_COMMIT.format(user=spec.user, database=spec.database)
+        confirmers = _OTHER_CONFIRMERS.format(senders=sql.SQL(SENDERS), standbys=len(spec.nodes) - 1)
+        self._confirmers_query = confirmers.as_string(connection)
         self._query = _SETTINGS.format(of_role=of_role).as_string(connection)
         self._has_keeper = manager == "pg_auto_failover"
         self._read_ns = 0
@@ -66,9 +75,8 @@ class FollowingSettingsWatch(CommitSettingsWatch):
 
     async def _read(self) -> CommitSettings:
         ((of_role, loaded_at, fsync, dynamic),) = await self._rows(self._query)
-        if (
-            loaded_at != self._loaded_at
-        ):  # an edit of the files is in effect only once the server has loaded it
+        # An edit of the files is in effect only once the server has loaded it.
+        if loaded_at != self._loaded_at:
             await self._note_load(loaded_at)
         standbys, is_strict = _asked_for(dynamic or "")
         settings = CommitSettings(
@@ -82,7 +90,9 @@ class FollowingSettingsWatch(CommitSettingsWatch):
         if now_ns() - self._costly_read_ns >= _COSTLY_EVERY_NS:
             self._costly_read_ns = now_ns()
             self._unloaded = await self._weaker_in_files(settings)
-            self._other_confirmers = int(await self._text(_OTHER_CONFIRMERS)) if self._loaded_standbys else 0
+            self._other_confirmers = (
+                int(await self._text(self._confirmers_query)) if self._loaded_standbys else 0
+            )
         return replace(settings, unloaded=self._unloaded, other_confirmers=self._other_confirmers)
 
     async def _note_load(self, loaded_at: str) -> None:
@@ -94,8 +104,10 @@ class FollowingSettingsWatch(CommitSettingsWatch):
 
     async def _weaker_in_files(self, loaded: CommitSettings) -> str:
         """Return the settings that the next reload would weaken, as "name = 'value'", or ""."""
+        in_files = {name: (value, file) for name, value, file in await self._rows(IN_FILES)}
+        in_files.setdefault(NAMES, ("", ""))  # the defaults of the other two are safe
         weaker = []
-        for name, value, file in await self._rows(IN_FILES):
+        for name, (value, file) in in_files.items():
             if self._would_weaken(loaded, name, value, file):
                 weaker.append(f"{name} = '{value}'")
         return " and ".join(weaker)

@@ -18,6 +18,7 @@ from outlast._internal.results.checkers.availability.weakened_commits import (
     CommitWeakness,
     WeakPeriod,
     client_sessions,
+    has_unexplained_commit,
     lasts_to_the_end,
     with_fewer_standbys,
     with_weaker_sessions,
@@ -102,6 +103,11 @@ def describe_doubtful_gap(history: History, record: FeatureRecord) -> str:
                 f"{gap.weakness.clause} for {gap.length_s:.1f} s, beginning some seconds after a server's restart. "
                 "A command or the cluster's manager may have done that. To tell which, wait 30 s after the restart"
             )
+    if _working_before(record) and has_only_commands(history) and has_unexplained_commit(history):
+        return (
+            "commits succeeded while no standby responded, although they had to wait for one. Check whether another "
+            "server confirmed them under a standby's name"
+        )
     return ""
 
 

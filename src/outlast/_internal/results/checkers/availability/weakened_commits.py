@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
-from itertools import groupby
+from itertools import groupby, pairwise
 from typing import Final, NamedTuple
 
 from outlast._internal.base.clock import seconds_between
+from outlast._internal.base.units import NS_PER_S
 from outlast._internal.base.wording import plural
 from outlast._internal.results.history.features import UNLOADED
 from outlast._internal.results.history.history import History, NodeObservation
@@ -18,6 +19,8 @@ _OFF: Final = ("off", "false", "no", "0")
 _COMMIT_STRENGTH: Final = {**dict.fromkeys(_OFF, 0), "local": 0, "remote_write": 1}
 _FLUSHED: Final = 2
 """The strength of the other values of synchronous_commit, with which a commit waits for a standby's disk."""
+_UNSEEN_STREAMING_NS: Final = 3 * NS_PER_S
+"""For how long a standby that is stopping or starting may confirm commits without responding to queries."""
 
 
 class CommitWeakness(NamedTuple):
@@ -89,6 +92,22 @@ def with_weaker_settings(observations: Sequence[NodeObservation], standbys: int)
         # Every edit is unloaded for a moment, so only one that stays so counts.
         unloaded = _periods(of_node, partial(_left_unloaded, first))
         yield from (period for period in unloaded if lasts_to_the_end(period, of_node))
+
+
+def has_unexplained_commit(history: History) -> bool:
+    """Return whether a commit that had to wait for a standby succeeded while no standby responded."""
+    nodes = [seen for seen in history.observations if seen.source == "node"]
+    if any(seen.other_confirmers for seen in nodes):
+        return False
+    explained_ns = sorted(
+        seen.at_ns for seen in nodes if seen.role == "standby" or seen.durability not in ("", "sync")
+    )
+    commits_ns = [seen.at_ns for seen in client_sessions(history) if commit_strength(seen.commit)]
+    for before_ns, after_ns in pairwise(explained_ns):
+        since_ns, until_ns = before_ns + _UNSEEN_STREAMING_NS, after_ns - _UNSEEN_STREAMING_NS
+        if since_ns < until_ns and any(since_ns < at_ns < until_ns for at_ns in commits_ns):
+            return True
+    return False
 
 
 def client_sessions(history: History) -> list[NodeObservation]:
@@ -204,11 +223,13 @@ def _fewer_names_on_standby(
 def _confirmed_by_others(
     standbys: int, at_start: Sequence[NodeObservation], seen: NodeObservation
 ) -> CommitWeakness | None:
-    """A commit that only pg_receivewal has confirmed is on no server that can be promoted."""
+    """A commit that only such a client has confirmed is on no server that the manager can promote."""
     confirming = max((seen.sync_standbys or 0) - seen.other_confirmers, 0)
     if confirming >= standbys or seen.other_confirmers <= max(first.other_confirmers for first in at_start):
         return None
-    clause = "a replication client that is not a standby, such as pg_receivewal, could confirm the commits"
+    clause = (
+        "a client other than the standbys, such as pg_receivewal or a stray copy, could confirm the commits"
+    )
     return CommitWeakness(clause, confirming)
 
 
