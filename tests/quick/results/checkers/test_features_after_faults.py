@@ -169,8 +169,13 @@ def test_a_standby_must_keep_the_names_that_it_would_use_as_the_primary(before, 
 
 @pytest.mark.parametrize(
     ("listed", "stopped", "verdict"),
-    [(1, {"n2"}, "fail"), (1, {"n2", "n3"}, "pass"), (None, {"n2"}, "pass")],
-    ids=["needless", "no-standby-left", "managed"],
+    [
+        (1, {"n2": 6}, "fail"),
+        (1, {"n2": 5, "n3": 7}, "fail"),
+        (1, {"n2": 6, "n3": 6}, "pass"),
+        (None, {"n2": 6}, "pass"),
+    ],
+    ids=["needless", "in-turn", "no-standby-left", "managed"],
 )
 def test_a_restart_does_not_excuse_fixed_names_that_another_standby_could_satisfy(listed, stopped, verdict):
     observations = []
@@ -182,7 +187,7 @@ def test_a_restart_does_not_excuse_fixed_names_that_another_standby_could_satisf
         )
         observations.append(replace(seen(at, "n1", "primary", 1), **names))
         for node in ("n2", "n3"):
-            if at == 6 and node in stopped:
+            if at == stopped.get(node):
                 observations.append(seen(at, node, "", 0))
                 continue
             observations.append(replace(seen(at, node, "standby", 1), sync_standbys=listed))

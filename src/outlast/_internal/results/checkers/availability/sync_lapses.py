@@ -221,7 +221,7 @@ def _unexplained(
     Args:
         delay_ns: For how long after a server's return its stop still explains a period.
         standbys: How many standbys commits should wait for. Unless a manager maintains their names, no standby's stop
-            explains a period throughout which that many others were ready to confirm commits.
+            explains a period in which that many others always were ready to confirm commits.
     """
     start_ns = period.seen[0].at_ns
     since_ns = start_ns - _REACTION_NS
@@ -229,29 +229,33 @@ def _unexplained(
     gap = [seen for seen in period.seen if seen.at_ns < alone_until_ns]
     may_stop = _asynchronous_standbys(history, since_ns, start_ns)
     until_ns = min(gap[-1].at_ns, start_ns + _REACTION_NS) if gap else start_ns
-    if standbys and len(_ready_under_fixed_names(history, since_ns, period)) >= standbys:
+    if standbys and _fewest_ready(history, since_ns, period) >= standbys:
         may_stop = {seen.node for seen in observations} - {period.seen[0].node}
     if not _kept_their_roles(observations, start_ns - delay_ns, until_ns, may_stop):
         gap = []
     return WeakPeriod(_without_cause(period.weakness), gap)
 
 
-def _ready_under_fixed_names(history: History, since_ns: int, period: WeakPeriod) -> set[str]:
-    """Return the standbys that could confirm commits before a period and stayed up, if no manager names them."""
+def _fewest_ready(history: History, since_ns: int, period: WeakPeriod) -> int:
+    """Return the fewest standbys that were up at once, of those that could confirm commits before a period.
+
+    Return 0 if a manager maintains their names. Its standbys do not report how many standbys they would wait for.
+    """
     start_ns, end_ns = period.seen[0].at_ns, period.seen[-1].at_ns
-    ready = {
+    could_confirm = {
         seen.node
         for seen in history.observations
         if seen.source == "replication" and seen.durability == "sync" and since_ns <= seen.at_ns < start_ns
     }
-    seen_up = set()
-    for seen in _of_nodes(history):
-        if since_ns <= seen.at_ns <= end_ns:
-            seen_up.add(seen.node)
-            # Only a standby whose names no manager maintains reports their number.
-            if seen.role != "standby" or seen.sync_standbys is None:
-                ready.discard(seen.node)
-    return ready & seen_up
+    observations = [
+        seen for seen in _of_nodes(history) if seen.node in could_confirm and since_ns <= seen.at_ns <= end_ns
+    ]
+    is_up = {seen.node: True for seen in observations}
+    fewest = len(is_up)
+    for seen in observations:
+        is_up[seen.node] = seen.role == "standby" and seen.sync_standbys is not None
+        fewest = min(fewest, sum(is_up.values()))
+    return fewest
 
 
 def _outlasts_its_cause(history: History, period: WeakPeriod) -> bool:
