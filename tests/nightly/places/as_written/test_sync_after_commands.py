@@ -42,6 +42,10 @@ psql -c "ALTER SYSTEM SET synchronous_standby_names = 'FIRST 1 (copy, db2, db3)'
 sleep 6
 psql -c "ALTER SYSTEM RESET synchronous_standby_names" -c "SELECT pg_reload_conf()"
 """
+IN_THE_RESET_QUERIES = """
+echo "reset_query_list = 'ABORT; DISCARD ALL; SET synchronous_commit TO off'" >>/etc/pgpool2/pgpool.conf
+"""
+NO_REQUIRED_STANDBY = "pg_autoctl set formation number-sync-standbys 0 --pgdata /var/lib/postgresql/15/ha"
 IN_THE_POOLER = """
 sed -i "/host=127.0.0.1/s/$/ connect_query='SET synchronous_commit=off'/" /etc/pgbouncer/pgbouncer.ini
 systemctl restart pgbouncer
@@ -166,4 +170,33 @@ def test_a_weakness_counts_although_the_primary_still_waits(site, tmp_path, on, 
 def test_names_that_no_manager_maintains_must_stay_as_safe(tmp_path, on, command, verdict, summary):
     finding = judge_command(sound_cluster("repmgr", tmp_path), tmp_path, command, on)
     assert finding["verdict"] == verdict
+    assert summary in finding["summary"]
+
+
+@pytest.mark.parametrize(
+    ("manager", "on", "user", "command", "summary"),
+    [
+        pytest.param(
+            "pgpool",
+            "db2",
+            "root",
+            IN_THE_RESET_QUERIES,
+            "sets synchronous_commit = off on db2",
+            marks=needs("ip", "pgpool"),
+            id="pgpool",
+        ),
+        pytest.param(
+            "pg_auto_failover",
+            "primary",
+            "postgres",
+            NO_REQUIRED_STANDBY,
+            "number-sync-standbys is 0",
+            marks=needs("ip", "pg_autoctl"),
+            id="monitor",
+        ),
+    ],
+)
+def test_a_managers_own_settings_must_stay_as_safe(tmp_path, manager, on, user, command, summary):
+    finding = judge_command(sound_cluster(manager, tmp_path), tmp_path, command, on, user)
+    assert finding["verdict"] == "fail"
     assert summary in finding["summary"]

@@ -1,15 +1,20 @@
 """A feature that worked before the faults must work afterwards, unless the drill took it away."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 from histories import Story, fault, s, seen, steady
 
+from outlast._internal.assess.change.cases import ChangeCase, PowerOffCase
+from outlast._internal.assess.outcome import SyncLoss
 from outlast._internal.base.config import stored_drill
 from outlast._internal.drill.run.conclude import judge_again
 from outlast._internal.results.checkers.availability.still_works import StillWorks
+from outlast._internal.results.history.assessment import FindingKind
 from outlast._internal.results.history.connections import ConnectionAttempt
 from outlast._internal.results.history.features import (
+    REQUIRED_STANDBY,
     STATED_DURABILITY,
     FeatureKind,
     FeatureRecord,
@@ -223,6 +228,20 @@ def test_an_unloaded_edit_is_marked_so_that_a_rehearsal_can_expect_it():
         assert [(piece.details["unloaded"], piece.details["restored"]) for piece in finding.evidence] == [
             (True, False)
         ]
+
+
+@pytest.mark.parametrize(("case", "is_intended"), [(ChangeCase, False), (PowerOffCase, True)])
+def test_only_a_change_that_stops_halfway_may_leave_an_edit_unloaded(case, is_intended):
+    found = SimpleNamespace(sync_loss=SyncLoss(None, was_restored=False, has_unloaded=True))
+    run = SimpleNamespace(found={FindingKind.FEATURE_LOST: found})
+    assert case.__new__(case).is_intended(FindingKind.FEATURE_LOST, [run]) is is_intended
+
+
+def test_the_loss_of_the_required_standby_names_its_setting():
+    required = FeatureState(FeatureKind.LOGIN, REQUIRED_STANDBY, 1, "")
+    finding = checked(FeatureRecord((required,), (replace(required, level=0),)))
+    assert finding.verdict == "fail"
+    assert finding.evidence[0].details["setting"] == ["number-sync-standbys", "0"]
 
 
 def test_an_edit_that_is_unloaded_only_for_a_while_does_not_count():

@@ -28,6 +28,9 @@ class ChangeCase(FailureCase):
         fixed: The cluster with that fix.
     """
 
+    _stops_halfway = False
+    """Whether the drill leaves steps undone, so that an edit of the change may still await its reload."""
+
     def __init__(
         self,
         experiment: Experiment,
@@ -60,7 +63,8 @@ class ChangeCase(FailureCase):
         return all(loss and self._is_asked_for(loss) for loss in losses)
 
     def _is_asked_for(self, loss: SyncLoss) -> bool:
-        """The steps write only what the new files state, so an edit that awaits its reload is always asked for."""
+        if loss.has_unloaded and not self._stops_halfway:
+            return False
         if loss.standbys is None:
             return loss.has_unloaded
         wanted = _sync_standbys(self._assessed)
@@ -80,6 +84,7 @@ class PowerOffCase(ChangeCase):
         window: What does not work at that moment in any order of the steps, or "".
     """
 
+    _stops_halfway = True
     control: Trial
     window = ""
 

@@ -129,7 +129,7 @@ class FollowingSettingsWatch(CommitSettingsWatch):
 def _asked_for(dynamic_json: str) -> tuple[int | None, bool]:
     """Return how many synchronous standbys Patroni's dynamic configuration asks for, and whether it is strict.
 
-    The number is None if there is no such configuration.
+    The number is None on a server that has no dynamic configuration.
     """
     try:
         document = json.loads(dynamic_json)

@@ -22,6 +22,7 @@ from outlast._internal.results.history.features import (
     ALREADY_BROKEN,
     LEVEL,
     NOT_COUNTED,
+    REQUIRED_STANDBY,
     RESTORED,
     SETTING,
     STATED_DURABILITY,
@@ -134,6 +135,12 @@ def _loss_evidence(state: FeatureState) -> Evidence:
     details = {**evidence.details, LEVEL: state.level, RESTORED: False}
     if state.name == STATED_DURABILITY:
         details[UNLOADED] = True
+    if state.name == REQUIRED_STANDBY:  # commits still wait for a standby, for as long as there is one
+        details |= {
+            "feature": FeatureKind.SYNCHRONOUS.value,
+            LEVEL: 1,
+            SETTING: ["number-sync-standbys", "0"],
+        }
     return replace(evidence, details=details)
 
 

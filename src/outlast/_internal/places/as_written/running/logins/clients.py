@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import secrets
 from collections.abc import Collection, Iterator, Mapping
 from functools import partial
@@ -38,9 +37,6 @@ END $$
 _SESSION_ADVICE: Final = (
     "Remove that setting from the pooler's file, and reload the pooler. Clients may use it after a failover, even if "
     "they do not now."
-)
-_WEAK_RESET: Final = re.compile(
-    r"synchronous_commit\s*(?:=|to)[\s'\"]*(?!on\b|remote_apply|default)(\w+)", re.IGNORECASE
 )
 
 
@@ -112,11 +108,6 @@ class PoolerLogins:
     ) -> Iterator[LoginTrial]:
         is_pgpool = pooler.program == "pgpool"
         kinds = (FeatureKind.LOGIN,) if is_pgpool else (FeatureKind.LOGIN, FeatureKind.DATABASE)
-        if is_pgpool and self._cluster.spec.sync != "off":
-            attempt = partial(_weak_reset_error, pooler)
-            yield LoginTrial(
-                _SESSION_COMMIT, pooler.host.name, "reset_query_list", advice=_SESSION_ADVICE, attempt=attempt
-            )
         checked_databases: set[str] = set()
         for name, entry in entries.items():
             route = conninfo_to_dict(entry.route)
@@ -132,27 +123,27 @@ class PoolerLogins:
             options["application_name"] = f"outlast-{secrets.token_hex(4)}"
             origin = "Pgpool-II" if is_pgpool else "PgBouncer"
             yield LoginTrial(name, pooler.host.name, origin, attempt=partial(shell.error_of, options))
-            if not is_pgpool and self._cluster.spec.sync != "off" and database not in checked_databases:
+            if self._cluster.spec.sync != "off" and database not in checked_databases:
                 checked_databases.add(database)
                 yield LoginTrial(
                     _SESSION_COMMIT,
                     pooler.host.name,
                     f"database {database}",
                     advice=_SESSION_ADVICE,
-                    attempt=partial(_weak_commit_error, shell, options),
+                    attempt=partial(_weak_commit_error, pooler, shell, options),
                 )
 
 
-async def _weak_commit_error(shell: ProgramShell, options: Mapping[str, str]) -> str:
-    """Return the weak value that a pooler gives a session, or "". Any other error belongs to the login's own trial."""
-    error = await shell.error_of(options, _REFUSE_WEAK_COMMIT)
-    return error.removeprefix("ERROR:").strip() if "the pooler sets" in error else ""
-
-
-async def _weak_reset_error(pooler: HostService) -> str:
-    """Read Pgpool-II's file, because a new session gets that value only if it happens to reuse a connection."""
-    weak = _WEAK_RESET.search(PgpoolInstance.as_run(pooler).value("reset_query_list"))
-    return f"the pooler sets synchronous_commit = {weak[1]}" if weak else ""
+async def _weak_commit_error(pooler: HostService, shell: ProgramShell, options: Mapping[str, str]) -> str:
+    """Return the weak value that a pooler gives a session, or why it cannot be read. Return "" if it is safe."""
+    resets = []
+    if pooler.program == "pgpool":
+        # A client gets the effect of these statements only if it happens to reuse a connection.
+        resets = PgpoolInstance.as_run(pooler).value("reset_query_list").split(";")
+    error = await shell.error_of(options, _REFUSE_WEAK_COMMIT, after=resets)
+    if error and await shell.error_of(options):
+        return ""  # the login itself fails, which its own trial reports
+    return error.removeprefix("ERROR:").strip()
 
 
 async def _entry_error(entry: ClientEntry) -> str:

@@ -16,7 +16,7 @@ from outlast._internal.places.as_written.running.cluster import StackCluster
 from outlast._internal.places.as_written.running.logins.clients import PoolerLogins
 from outlast._internal.places.as_written.running.logins.live_files import live_stack
 from outlast._internal.places.as_written.running.logins.login import LoginTrial
-from outlast._internal.places.as_written.running.logins.patroni_settings import patroni_setting_trials
+from outlast._internal.places.as_written.running.logins.manager_settings import manager_setting_trials
 from outlast._internal.places.as_written.running.logins.pgpool import PgpoolLogins
 from outlast._internal.places.as_written.running.logins.servers import ServerLogins
 from outlast._internal.postgres.servers.remote_probe import one_line
@@ -82,7 +82,7 @@ class LabLogins:
                 *await self._servers.current(stack),
                 *await self._pgpools.current(absent),
                 *await self._clients.current(stack, absent),
-                *await patroni_setting_trials(self._cluster, stack, absent),
+                *await manager_setting_trials(self._cluster, stack, absent),
             ]
         except ConfigError as error:  # its message could quote a password
             raise ClusterError(f"cannot read the logins in {error.file or 'a configuration file'}") from None

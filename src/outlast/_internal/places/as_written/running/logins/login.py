@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from shlex import quote
 from typing import Final
@@ -49,8 +49,14 @@ class ProgramShell:
     user: str
     variables: Mapping[str, str] = field(repr=False)
 
-    async def error_of(self, options: Mapping[str, str], query: str = "SELECT 1") -> str:
-        """Log in with libpq's ``options`` and run a query. Return the error, or "". Raises HostError."""
+    async def error_of(
+        self, options: Mapping[str, str], query: str = "SELECT 1", *, after: Sequence[str] = ()
+    ) -> str:
+        """Log in with libpq's ``options`` and run a query. Return the error, or "". Raises HostError.
+
+        Args:
+            after: Statements to run first, in the same session.
+        """
         timeout_s = math.ceil(scaled(TIMEOUT_S))
         variables = {
             name: value for name, value in self.variables.items() if name.startswith("PG") or name == "HOME"
@@ -60,7 +66,8 @@ class ProgramShell:
         public = {key: value for key, value in options.items() if value and key not in _SECRET_OPTIONS}
         conninfo = make_conninfo("", **public | {"connect_timeout": str(timeout_s)})
         lines = [f"export {quote(f'{name}={value}')}" for name, value in variables.items()]
-        lines.append(f"exec psql -Xwq -d {quote(conninfo)} -c {quote(query)} >/dev/null")
+        commands = " ".join(f"-c {quote(statement)}" for statement in (*after, query))
+        lines.append(f"exec psql -Xwq -d {quote(conninfo)} {commands} >/dev/null")
         try:
             # The script holds passwords, so it goes through stdin.
             done = await run_on(
