@@ -33,6 +33,11 @@ def add_script(site, name, **lines):
         (site / host / "usr/local/bin").mkdir(parents=True, exist_ok=True)
         (site / host / "usr/local/bin" / name).write_text(f"#!/bin/bash\nset -e\n{text}\n")
         (site / host / "usr/local/bin" / name).chmod(0o755)
+        if "sudo " in text:
+            (site / host / "etc/sudoers.d").mkdir(exist_ok=True)
+            (site / host / "etc/sudoers.d/runbook").write_text(
+                "postgres ALL=(root) NOPASSWD: /usr/bin/systemctl\n"
+            )
 
 
 def alter(**passwords):
