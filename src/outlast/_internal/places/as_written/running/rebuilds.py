@@ -48,7 +48,7 @@ _KEPT_FILES: Final = (
 _OPERATORS_JOB: Final = "(an operator's job here)"
 
 
-class HasMonitor(Protocol):
+class QueriesMonitor(Protocol):
     async def query_monitor(self, query: str) -> list[Any]: ...
 
 
@@ -160,7 +160,7 @@ class _KeeperRebuild(NodeRebuild):
     async def _tell_monitor(self, query: str) -> None:
         async def refusal() -> str:
             try:
-                await cast("HasMonitor", self._cluster).query_monitor(query)
+                await cast("QueriesMonitor", self._cluster).query_monitor(query)
             except (psycopg.Error, OSError) as error:
                 return one_line(error)
             return ""

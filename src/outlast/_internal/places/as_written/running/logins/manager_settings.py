@@ -18,7 +18,7 @@ from outlast._internal.places.as_written.running.cluster import StackCluster
 from outlast._internal.places.as_written.running.commit_watch import IN_FILES, NAMES
 from outlast._internal.places.as_written.running.logins.live_files import patroni_config, shell_of
 from outlast._internal.places.as_written.running.logins.login import TIMEOUT_S, LoginTrial
-from outlast._internal.places.as_written.running.rebuilds import HasMonitor
+from outlast._internal.places.as_written.running.rebuilds import QueriesMonitor
 from outlast._internal.postgres.servers.remote_probe import one_line
 from outlast._internal.results.checkers.availability.weakened_commits import commit_strength
 from outlast._internal.results.history.features import REQUIRED_STANDBY, STATED_DURABILITY
@@ -48,7 +48,7 @@ async def _formation_trials(cluster: StackCluster, absent: Collection[str]) -> l
     monitor = cluster.facts["monitor"]
     if monitor["host"] in absent:
         return []
-    required = dict(await cast(HasMonitor, cluster).query_monitor(_FORMATIONS))
+    required = dict(await cast(QueriesMonitor, cluster).query_monitor(_FORMATIONS))
 
     async def weakness() -> str:
         if required.get(monitor["formation"]):
